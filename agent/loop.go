@@ -17,6 +17,9 @@ import (
 // learnedBlob is where the history keeps what earlier migrations taught.
 const learnedBlob = "learned"
 
+// roundDelay lets each round follow the sample that is due with it. The order of two timers of one instant is random.
+const roundDelay = time.Millisecond
+
 // loop is what the goroutine that samples and plans owns.
 type loop struct {
 	a            *Agent
@@ -45,6 +48,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 	l.vms = vms.New(vms.Options{Sampler: a.opts.Sampler, Links: a.opts.Links, Store: a.sampleStore(), Logger: a.log,
 		Sampling: cfg.Sampling, Forecast: cfg.Forecast, Resources: vms.ForecastResources(cfg.Planner), NoteForecast: a.totals.AddForecastOutcome})
 	sample := time.NewTicker(cfg.Sampling.Interval.Duration)
+	time.Sleep(roundDelay)
 	round := time.NewTicker(cfg.Planner.Round.Duration)
 	defer sample.Stop()
 	defer round.Stop()

@@ -99,7 +99,8 @@ func (f *FarForecaster) Run(ctx context.Context) error {
 			if err != nil {
 				f.Logger.Warn("next day not forecast", "vm", v.Domain.Name, "err", err)
 			}
-			pause = max(farPause, time.Duration(float64(result.CPUTime)*(1/FarShare-1)))
+			busy := min(result.CPUTime, time.Since(now)) // none in virtual time, where real CPU time would make runs differ
+			pause = max(farPause, time.Duration(float64(busy)*(1/FarShare-1)))
 			select {
 			case f.Results <- result:
 			case <-ctx.Done():

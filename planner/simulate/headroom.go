@@ -86,6 +86,9 @@ func (a *headroomPolicy) prepareRun(st *simulation) (err error) {
 			ID: planner.VMID(strconv.Itoa(v)), Name: g.ID, VCPUs: g.VCPUs, Memory: planner.MiB(g.Memory), Measured: true, Guarded: true,
 			DirtyRate: planner.BytesPerSecond(st.setup.DirtyShare * g.Memory * (1 << 20)), HasDirtyRate: true,
 		})
+		if g.LocalDisk > 0 {
+			a.vms[v].Disks = []planner.Disk{{Image: &planner.Image{Allocated: int64(g.LocalDisk * (1 << 20))}}}
+		}
 		if e := a.o.Faults.WrongForecasts; e > 0 {
 			a.forecastErrors[v] = e * (2*a.rng.Float64() - 1)
 		}

@@ -42,7 +42,7 @@ func (st *simulation) simulateCopy(g *vmState, h *hostState) (sent, downtime flo
 		last *= math.Min(1, ratio)
 		sent += last
 	}
-	return sent, downtimeBase + math.Min(size, last*ratio)/h.Bandwidth
+	return sent + g.LocalDisk, downtimeBase + math.Min(size, last*ratio)/h.Bandwidth
 }
 
 // startMigration begins a migration, and says whether it could begin. It cannot if the VM

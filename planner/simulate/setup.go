@@ -21,6 +21,8 @@ type VM struct {
 	// Disk and Network are the traffic per step in MB/s (10^6 bytes); nil: not recorded.
 	// Network is that of the busier direction.
 	Disk, Network []float32
+	// LocalDisk is what a migration copies before the memory, in MiB.
+	LocalDisk float64
 	// Past is what agents know of the time before the first step; nil: nothing.
 	Past *Past
 }

@@ -16,12 +16,13 @@ import (
 	"headroom/bpf"
 	"headroom/planner"
 	"headroom/planner/simulate"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
 // activity is what the agents of a site have done.
 type activity struct {
-	migrations []migration
+	migrations []workload.Migration
 	// decisions has the stored decisions of each host, the oldest first.
 	decisions [][]planner.Decision
 	// lostByMinute is the true loss, to print beside the decisions.
@@ -36,7 +37,7 @@ func (s *site) runAgents(ctx context.Context, t *testing.T, mode planner.Mode) (
 		cluster.UseDefaults()
 		s.addHosts(cluster)
 		startAgents(cluster)
-		for secondOf(time.Now()) < s.countSeconds() && ctx.Err() == nil {
+		for secondOf(time.Now()) < s.CountSeconds() && ctx.Err() == nil {
 			time.Sleep(time.Minute)
 		}
 		a.reportedBenefit = askBenefit(cluster.Hosts[0])
@@ -46,10 +47,13 @@ func (s *site) runAgents(ctx context.Context, t *testing.T, mode planner.Mode) (
 	return a
 }
 
+// agentSpacing keeps the timers of different hosts from falling on one instant, where virtual time orders them at random.
+const agentSpacing = 2013 * time.Millisecond
+
 func startAgents(cluster *sites.Site) {
 	for _, host := range cluster.Hosts {
 		host.StartAgent()
-		time.Sleep(2 * time.Second) // real hosts do not plan at the same instant
+		time.Sleep(agentSpacing)
 	}
 }
 
@@ -64,27 +68,27 @@ func (s *site) addHosts(cluster *sites.Site) {
 		}
 	}
 	for i, vm := range s.VMs {
-		host, seconds := cluster.Hosts[s.Start[i]], s.demand[i]
+		host, seconds := cluster.Hosts[s.Start[i]], s.Demand[i]
 		demand := func(age time.Duration) float64 { return float64(seconds[min(len(seconds)-1, int(age/time.Second))]) }
 		vcpus[vm.ID] = vm.VCPUs
 		host.AddVM(sites.VMSpec{Name: vm.ID, VCPUs: vm.VCPUs, GiB: vm.Memory / gib, Demand: demand})
 		cluster.World.SetDirtyRate(vm.ID, s.DirtyShare*vm.Memory*(1<<20))
 		key := history.Key{VM: vm.ID, Signal: history.CPUDemand}
-		if err := host.Store.Import(key, s.seriesOf(i).drawHistory(epoch)); err != nil {
+		if err := host.Store.Import(key, s.SeriesOf(i).DrawHistory(epoch)); err != nil {
 			cluster.T.Fatal(err)
 		}
 	}
 }
 
-func (s *site) listMigrations(cluster *sites.Site) (migrations []migration) {
+func (s *site) listMigrations(cluster *sites.Site) (migrations []workload.Migration) {
 	findHost := func(id string) int {
 		return slices.IndexFunc(s.Hosts, func(h simulate.Host) bool { return h.ID == id })
 	}
 	for _, m := range cluster.ListSuccessfulMigrations() {
-		migrations = append(migrations, migration{
-			vm:   slices.IndexFunc(s.VMs, func(vm simulate.VM) bool { return vm.ID == m.VM }),
-			from: findHost(m.From), to: findHost(m.To),
-			start: m.Started.Sub(epoch).Seconds(), end: m.Ended.Sub(epoch).Seconds(),
+		migrations = append(migrations, workload.Migration{
+			VM:   slices.IndexFunc(s.VMs, func(vm simulate.VM) bool { return vm.ID == m.VM }),
+			From: findHost(m.From), To: findHost(m.To),
+			Start: m.Started.Sub(epoch).Seconds(), End: m.Ended.Sub(epoch).Seconds(),
 		})
 	}
 	return migrations

@@ -1,8 +1,9 @@
 package main
 
 import (
-	"math"
 	"slices"
+
+	"headroom/tests/bench/workload"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 
 // audit is a score with the figures that take longer to compute.
 type audit struct {
-	score
+	workload.Score
 	SlowMinutes     int
 	Useless, Judged int // migrations
 }
@@ -27,35 +28,32 @@ type timeline struct {
 	loads  [][]float64
 }
 
-func (s *site) newTimeline(migrations []migration) timeline {
+func (s *site) newTimeline(migrations []workload.Migration) timeline {
 	t := timeline{site: s}
 	for range s.Hosts {
-		t.loads = append(t.loads, make([]float64, s.countSeconds()))
+		t.loads = append(t.loads, make([]float64, s.CountSeconds()))
 	}
 	for _, host := range s.Start {
-		t.hostOf = append(t.hostOf, slices.Repeat([]uint8{uint8(host)}, s.countSeconds()))
+		t.hostOf = append(t.hostOf, slices.Repeat([]uint8{uint8(host)}, s.CountSeconds()))
 	}
-	for _, m := range sortByEnd(migrations) {
-		for second := m.firstSecond(); second < s.countSeconds(); second++ {
-			t.hostOf[m.vm][second] = uint8(m.to)
+	for _, m := range workload.SortByEnd(migrations) {
+		for second := m.FirstSecond(); second < s.CountSeconds(); second++ {
+			t.hostOf[m.VM][second] = uint8(m.To)
 		}
 	}
 	for vm, hosts := range t.hostOf {
 		for second, host := range hosts {
-			t.loads[host][second] += float64(s.demand[vm][second])
+			t.loads[host][second] += float64(s.Demand[vm][second])
 		}
 	}
 	return t
 }
 
-// firstSecond returns the first second that the VM spends on its destination.
-func (m migration) firstSecond() int { return int(math.Ceil(m.end)) }
-
-func (s *site) auditMigrations(migrations []migration) audit {
+func (s *site) auditMigrations(migrations []workload.Migration) audit {
 	t := s.newTimeline(migrations)
-	a := audit{score: s.judgeMigrations(migrations), SlowMinutes: t.countSlowMinutes()}
+	a := audit{Score: s.JudgeMigrations(migrations), SlowMinutes: t.countSlowMinutes()}
 	for _, m := range migrations {
-		if m.end < settleSeconds || int(m.end) >= s.countSeconds()-unjudgedSeconds {
+		if m.End < workload.FastSettleSeconds || int(m.End) >= s.CountSeconds()-unjudgedSeconds {
 			continue
 		}
 		a.Judged++
@@ -72,20 +70,20 @@ func (t timeline) excessAt(host, second int, more float64) float64 {
 }
 
 // computeSaving compares with leaving the VM on its source until its next migration. All other migrations stay the same.
-func (t timeline) computeSaving(m migration) float64 {
-	saved := -t.computeCost(m)
-	for second := m.firstSecond(); second < t.countSeconds() && int(t.hostOf[m.vm][second]) == m.to; second++ {
-		cores := float64(t.demand[m.vm][second])
-		saved += t.excessAt(m.from, second, cores) + t.excessAt(m.to, second, -cores)
-		saved -= t.excessAt(m.from, second, 0) + t.excessAt(m.to, second, 0)
+func (t timeline) computeSaving(m workload.Migration) float64 {
+	saved := -t.ComputeCost(m)
+	for second := m.FirstSecond(); second < t.CountSeconds() && int(t.hostOf[m.VM][second]) == m.To; second++ {
+		cores := float64(t.Demand[m.VM][second])
+		saved += t.excessAt(m.From, second, cores) + t.excessAt(m.To, second, -cores)
+		saved -= t.excessAt(m.From, second, 0) + t.excessAt(m.To, second, 0)
 	}
 	return saved
 }
 
 // countSlowMinutes divides each host's excess in proportion to demand. A slow minute also loses at least one core-second.
 func (t timeline) countSlowMinutes() (slow int) {
-	for vm, demand := range t.demand {
-		for start := settleSeconds; start+60 <= len(demand); start += 60 {
+	for vm, demand := range t.Demand {
+		for start := workload.FastSettleSeconds; start+60 <= len(demand); start += 60 {
 			var demanded, lost float64
 			for second := start; second < start+60; second++ {
 				host, cores := int(t.hostOf[vm][second]), float64(demand[second])
@@ -103,7 +101,7 @@ func (t timeline) countSlowMinutes() (slow int) {
 }
 
 func (t timeline) sumExcessByMinute() []float64 {
-	sums := make([]float64, t.countSeconds()/60)
+	sums := make([]float64, t.CountSeconds()/60)
 	for host := range t.loads {
 		for second := range 60 * len(sums) {
 			sums[second/60] += t.excessAt(host, second, 0)

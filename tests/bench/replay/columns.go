@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"headroom/tests/bench/workload"
 )
 
 // column is one kind of demand. Package traces merges the directions of traffic, so this file reads them itself.
@@ -88,7 +90,7 @@ type recordedDay struct {
 
 // cutDay leaves out large VMs, and those that lack a tenth of the steps. A missing step repeats the one before.
 func cutDay(all []recording, day int) (days []recordedDay) {
-	const steps = historySteps + daySteps + 1
+	const steps = workload.HistorySteps + workload.DaySteps + 1
 	begin := math.Inf(1)
 	for _, r := range all {
 		begin = min(begin, r.samples[0].unixTime)
@@ -96,11 +98,11 @@ func cutDay(all []recording, day int) (days []recordedDay) {
 	for _, r := range all {
 		byStep := map[int]sample{}
 		for _, s := range r.samples {
-			if step := int(math.Round((s.unixTime-begin)/stepSeconds)) - day*daySteps + historySteps; step >= 0 && step < steps {
+			if step := int(math.Round((s.unixTime-begin)/workload.StepSeconds)) - day*workload.DaySteps + workload.HistorySteps; step >= 0 && step < steps {
 				byStep[step] = s
 			}
 		}
-		if r.vcpus > maxVCPUs || len(byStep) < steps*9/10 {
+		if r.vcpus > workload.MaxVCPUs || len(byStep) < steps*9/10 {
 			continue
 		}
 		d, last := recordedDay{vcpus: r.vcpus}, sample{}

@@ -1,6 +1,9 @@
 package main
 
-import "headroom/tests/bench/report"
+import (
+	"headroom/tests/bench/report"
+	"headroom/tests/bench/workload"
+)
 
 // figures is the last line. The medians are of the contended sites. The worst ratio and the reversals include the
 // overloaded site.
@@ -37,17 +40,17 @@ func (r *result) migrationsRatio() float64 {
 }
 
 func computeFigures(results []*result) (f figures) {
-	contention, migrationList := map[role][]float64{}, map[role][]float64{}
+	contention, migrationList := map[workload.Role][]float64{}, map[workload.Role][]float64{}
 	var migrations, reversed int
 	var worst float64
 	for _, r := range results {
 		switch r.Role {
-		case ordinary:
+		case workload.Ordinary:
 			f.AdviceChanges = new(float64(r.AdviceChanges))
 			continue
-		case small:
+		case workload.Small:
 			continue
-		case overloaded:
+		case workload.Overloaded:
 			f.OverloadedMigrations = new(float64(r.Agents.Migrations))
 		}
 		contention[r.Role] = append(contention[r.Role], r.contentionRatio())
@@ -60,10 +63,10 @@ func computeFigures(results []*result) (f figures) {
 		f.WorstContention = &worst
 		f.Reversed = new(100 * float64(reversed) / float64(max(1, migrations)))
 	}
-	f.Contention = findMedian(append(contention[tuning], contention[heldOut]...))
-	f.Migrations = findMedian(append(migrationList[tuning], migrationList[heldOut]...))
-	f.HeldOutContention = findMedian(contention[heldOut])
-	f.HeldOutMigrations = findMedian(migrationList[heldOut])
+	f.Contention = findMedian(append(contention[workload.Tuning], contention[workload.HeldOut]...))
+	f.Migrations = findMedian(append(migrationList[workload.Tuning], migrationList[workload.HeldOut]...))
+	f.HeldOutContention = findMedian(contention[workload.HeldOut])
+	f.HeldOutMigrations = findMedian(migrationList[workload.HeldOut])
 	return f
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/internal/hostmodel"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
@@ -67,11 +68,11 @@ func newHarmlessVM(index int, storage *hostmodel.Device) modelVM {
 	} else {
 		vm.workload.Shared = storage
 	}
-	steady := slices.Repeat([]float32{1}, historySteps+daySteps+1)
+	steady := slices.Repeat([]float32{1}, workload.HistorySteps+workload.DaySteps+1)
 	for c, mean := range [columnCount]float64{cpuColumn: 2, memoryColumn: 6 * gib, readColumn: 15e6, writeColumn: 5e6, receiveColumn: 20e6, sendColumn: 40e6} {
-		vm.columns[c] = series{steps: steady, scale: mean, limit: math.Inf(1), burst: 1, seed: uint64(index)}
+		vm.columns[c] = workload.Series{Steps: steady, Scale: mean, Limit: math.Inf(1), Burst: 1, Seed: uint64(index)}
 	}
-	vm.columns[memoryColumn].burst = 0
+	vm.columns[memoryColumn].Burst = 0
 	vm.edit = func(second int, need *hostmodel.Need) {
 		if isBackedUp(index, second) {
 			need.QEMUThreads = 2.5

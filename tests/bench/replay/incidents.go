@@ -17,6 +17,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/platform"
 	"headroom/planner/simulate"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
@@ -50,7 +51,7 @@ type incident struct {
 func drawIncident(sources []*site, kind api.IncidentCause, seed uint64) (*incident, error) {
 	random := rand.New(rand.NewPCG(seed, 61))
 	for range 1000 {
-		in := &incident{kind: kind, culprit: -1, hostCores: idleHostCores, start: quietSeconds + random.IntN(stepSeconds)}
+		in := &incident{kind: kind, culprit: -1, hostCores: idleHostCores, start: quietSeconds + random.IntN(workload.StepSeconds)}
 		in.end = in.start + 5*60 + random.IntN(25*60)
 		in.askedAt = in.start + random.IntN(in.end-in.start)
 		in.drawHost(sources[random.IntN(len(sources))], random)
@@ -62,23 +63,23 @@ func drawIncident(sources []*site, kind api.IncidentCause, seed uint64) (*incide
 }
 
 func (in *incident) drawHost(source *site, random *rand.Rand) {
-	in.site = &site{recipe: source.recipe, Setup: source.Setup}
+	in.site = &site{&workload.Site{Recipe: source.Recipe, Setup: source.Setup}}
 	in.VMs, in.Start = nil, make([]int, incidentVMs)
 	for _, vm := range random.Perm(len(source.VMs))[:incidentVMs] {
 		in.VMs = append(in.VMs, source.VMs[vm])
-		in.demand = append(in.demand, slices.Clone(source.demand[vm][:in.end+askedSeconds]))
+		in.Demand = append(in.Demand, slices.Clone(source.Demand[vm][:in.end+askedSeconds]))
 	}
 	in.victim = random.IntN(incidentVMs)
-	meanCores := in.sumDemand() / float64(in.countSeconds()-settleSeconds)
+	meanCores := in.SumDemand() / float64(in.CountSeconds()-workload.FastSettleSeconds)
 	cores := max(4, int(math.Ceil(meanCores/(0.5+0.35*random.Float64()))))
-	in.Hosts = []simulate.Host{{ID: "hv1", PEs: cores, Memory: incidentVMs * maxMemory}, {ID: "hv2", PEs: 32, Memory: incidentVMs * maxMemory}}
+	in.Hosts = []simulate.Host{{ID: "hv1", PEs: cores, Memory: incidentVMs * workload.MaxMemory}, {ID: "hv2", PEs: 32, Memory: incidentVMs * workload.MaxMemory}}
 }
 
 // injectCause changes the demand, and reports whether that and nothing else slows the victim down.
 func (in *incident) injectCause(random *rand.Rand) bool {
 	fillVCPUs := func(vm int) {
 		for second := in.start; second < in.end; second++ {
-			in.demand[vm][second] = float32(in.VMs[vm].VCPUs)
+			in.Demand[vm][second] = float32(in.VMs[vm].VCPUs)
 		}
 	}
 	harmBefore, busyBefore := in.measureVictim()
@@ -109,7 +110,7 @@ func (in *incident) measureVictim() (harm, busy float64) {
 	var lost, demanded float64
 	for second := in.start; second < in.end; second++ {
 		demands := []float64{in.hostCores}
-		for _, demand := range in.demand {
+		for _, demand := range in.Demand {
 			demands = append(demands, float64(demand[second]))
 		}
 		slices.Sort(demands)
@@ -118,7 +119,7 @@ func (in *incident) measureVictim() (harm, busy float64) {
 			level = min(demand, left/float64(len(demands)-i))
 			left -= level
 		}
-		own := float64(in.demand[in.victim][second])
+		own := float64(in.Demand[in.victim][second])
 		lost += max(0, own-level)
 		demanded += own
 	}

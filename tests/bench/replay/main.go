@@ -23,6 +23,7 @@ import (
 
 	"headroom/tests/bench/report"
 	"headroom/tests/bench/runner"
+	"headroom/tests/bench/workload"
 )
 
 // options are the flags of the command.
@@ -61,7 +62,7 @@ func runBenchmark() {
 
 func listParts() (parts []string) {
 	for _, r := range recipes {
-		parts = append(parts, r.name)
+		parts = append(parts, r.Name)
 	}
 	for _, r := range resourceRecipes {
 		parts = append(parts, r.name)
@@ -153,7 +154,7 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (records []
 
 func (o *options) measurePart(ctx context.Context, t *testing.T, part string) record {
 	r := record{Part: part}
-	site := slices.IndexFunc(recipes, func(r recipe) bool { return r.name == part })
+	site := slices.IndexFunc(recipes, func(r workload.Recipe) bool { return r.Name == part })
 	switch {
 	case site >= 0:
 		r.Site = o.measureSite(ctx, t, recipes[site])

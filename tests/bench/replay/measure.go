@@ -12,12 +12,13 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/traces"
 	"headroom/planner"
+	"headroom/tests/bench/workload"
 )
 
 // result is what was measured on a site of recipes.
 type result struct {
 	Name string
-	Role role
+	Role workload.Role
 	// Description has its cells in the table of sites.
 	Description              string
 	VMDays, Unavoidable      float64
@@ -31,21 +32,21 @@ type result struct {
 type resourceResult struct {
 	Name                        string
 	Kind                        kind
-	Role                        role
+	Role                        workload.Role
 	Description                 string
 	None, Placed, Agents, Fixed outcome
 }
 
-func (o *options) drawSite(t *testing.T, r recipe) *site {
-	trace, err := traces.ReadToCompare(filepath.Join(o.traces, r.trace), nil, 1)
+func (o *options) drawSite(t *testing.T, r workload.Recipe) *site {
+	trace, err := traces.ReadToCompare(filepath.Join(o.traces, r.Trace), nil, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := drawSite(r, trace)
+	s, err := workload.Draw(r, trace)
 	if err != nil {
-		t.Fatalf("site %s: %v", r.name, err)
+		t.Fatalf("site %s: %v", r.Name, err)
 	}
-	return s
+	return &site{s}
 }
 
 func (o *options) drawResourceSite(ctx context.Context, t *testing.T, r resourceRecipe) *resourceSite {
@@ -56,13 +57,13 @@ func (o *options) drawResourceSite(ctx context.Context, t *testing.T, r resource
 	return drawResourceSite(ctx, t, r, cutDay(recordings, r.day))
 }
 
-func (o *options) measureSite(ctx context.Context, t *testing.T, recipe recipe) *result {
+func (o *options) measureSite(ctx context.Context, t *testing.T, recipe workload.Recipe) *result {
 	s := o.drawSite(t, recipe)
-	s.cutTo(o.hours)
-	r := &result{Name: s.name, Role: s.role, Description: s.describe(), None: s.auditMigrations(nil),
-		VMDays: float64(len(s.VMs)*(s.countSeconds()-settleSeconds)) / (24 * 3600), Unavoidable: s.sumDemandAbove(s.countCores())}
+	s.CutTo(o.hours)
+	r := &result{Name: recipe.Name, Role: s.Role, Description: s.Describe(), None: s.auditMigrations(nil),
+		VMDays: s.CountVMDays(), Unavoidable: s.SumDemandAbove(s.CountCores())}
 	mode := planner.ModeAdvise
-	if s.role != ordinary {
+	if s.Role != workload.Ordinary {
 		mode = planner.ModeAuto
 		var err error
 		if r.Baselines, r.Fixed, err = s.scoreBaselines(); err != nil {
@@ -118,7 +119,7 @@ func (o *options) playAgents(ctx context.Context, t *testing.T, s *modelSite) ou
 func (o *options) measureIncidents(ctx context.Context, t *testing.T) (verdicts []verdict) {
 	var sources []*site
 	for _, r := range recipes {
-		if !slices.ContainsFunc(sources, func(s *site) bool { return s.trace == r.trace }) {
+		if !slices.ContainsFunc(sources, func(s *site) bool { return s.Trace == r.Trace }) {
 			sources = append(sources, o.drawSite(t, r))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/history"
 	"headroom/internal/hostmodel"
 	"headroom/planner"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
@@ -37,7 +38,7 @@ type modelSite struct {
 type modelVM struct {
 	sites.VMSpec
 	workload hostmodel.Workload
-	columns  [columnCount]series
+	columns  [columnCount]workload.Series
 	// demand has each column second by second, once drawDemand was called.
 	demand       [columnCount][]float32
 	requestBytes float64
@@ -48,7 +49,7 @@ type modelVM struct {
 func (s *modelSite) drawDemand() {
 	for i := range s.vms {
 		for c, series := range s.vms[i].columns {
-			s.vms[i].demand[c] = series.drawSeconds()
+			s.vms[i].demand[c] = series.DrawSeconds()
 		}
 	}
 }
@@ -97,7 +98,7 @@ const diskDemandRequestBytes = 64 << 10
 func (vm *modelVM) drawHistory() map[history.Signal][]history.Point {
 	all := map[history.Signal][]history.Point{}
 	for c, series := range vm.columns {
-		points := series.drawHistory(epoch)
+		points := series.DrawHistory(epoch)
 		for _, signal := range storedSignals[c] {
 			all[signal] = slices.Clone(points)
 		}

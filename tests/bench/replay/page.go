@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/workload"
 )
 
 const pageSummary = "Whole agents with the default settings balance simulated hosts. The five-minute means of demand were recorded " +
@@ -64,7 +65,7 @@ func showRecords(page *report.Page, records []record) figures {
 	}
 	page.ShowSection("Figures", fmt.Sprintf("Ratios are headroom / a baseline, so above 1 is a loss. The fixed baseline is %s: it relieves hosts above 90 %%. "+
 		"Medians and the worst site compare with the best baseline of each CPU site in hindsight. The run took %.1f minutes of CPU time.",
-		fixedBaseline, cpu.Minutes()), formatFigures(f))
+		workload.FixedBaseline.String(), cpu.Minutes()), formatFigures(f))
 	if len(resources) > 0 {
 		showResourceSections(page, resources)
 	}
@@ -121,7 +122,7 @@ func formatFigures(f figures) string {
 	return b.String()
 }
 
-func formatScore(s score) string {
+func formatScore(s workload.Score) string {
 	return fmt.Sprintf("%.0f / %d / %d", s.Lost, s.Migrations, s.Reversed)
 }
 
@@ -130,12 +131,12 @@ func formatResults(results []*result) string {
 	b.WriteString("| site | without migrations | unavoidable | headroom | fixed baseline | best baseline | | contention | migrations |\n")
 	b.WriteString("| --- | --: | --: | --: | --: | --: | --- | --: | --: |\n")
 	for _, r := range results {
-		if r.Role == ordinary {
+		if r.Role == workload.Ordinary {
 			continue
 		}
 		fmt.Fprintf(&b, "| %s | %.0f | %.0f | %s | %s | %s | %s | %s | %s |\n",
-			r.Name, r.None.Lost, r.Unavoidable, formatScore(r.Agents.score), formatScore(r.Fixed.score),
-			formatScore(r.best().score), r.best().Name, report.FormatRatio(r.contentionRatio()), report.FormatRatio(r.migrationsRatio()))
+			r.Name, r.None.Lost, r.Unavoidable, formatScore(r.Agents.Score), formatScore(r.Fixed.Score),
+			formatScore(r.best().Score), r.best().Name, report.FormatRatio(r.contentionRatio()), report.FormatRatio(r.migrationsRatio()))
 	}
 	return b.String()
 }
@@ -148,10 +149,4 @@ func formatSites(results []*result) string {
 		fmt.Fprintf(&b, "| %s | %s | %d |\n", r.Name, r.Description, r.Decisions)
 	}
 	return b.String()
-}
-
-func (s *site) describe() string {
-	load := s.sumDemand() / s.countCores() / float64(s.countSeconds()-settleSeconds)
-	return fmt.Sprintf("%s | %d | %d | %d | %d × %d, %.0f | %.0f | × %g", s.trace, s.day, s.seed,
-		len(s.VMs), len(s.Hosts), s.Hosts[0].PEs, s.Hosts[0].Memory/gib, 100*load, s.burst)
 }

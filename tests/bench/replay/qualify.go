@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"headroom/tests/bench/workload"
 )
 
 // qualify reports whether the site has a shortage that a fixed placement avoids. It looks at the recorded steps first,
@@ -24,7 +26,7 @@ func (s *resourceSite) qualify(ctx context.Context, t *testing.T) bool {
 		return false
 	}
 	s.drawDemand()
-	if s.none = s.playStatic(ctx, t, s.start); s.none.Lost < minLostShare*resourceVMs*float64(s.seconds) {
+	if s.none = s.playStatic(ctx, t, s.start); s.none.Lost < workload.MinLostShare*resourceVMs*float64(s.seconds) {
 		return false
 	}
 	s.placed = s.playStatic(ctx, t, placement)

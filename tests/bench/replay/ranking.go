@@ -28,7 +28,7 @@ func rankPolicies(results []*result) []rank {
 	asAgents := map[string][]*result{}
 	for _, r := range results {
 		for _, b := range r.Baselines {
-			asAgents[b.Name] = append(asAgents[b.Name], &result{Role: r.Role, Agents: audit{score: b.score}, Baselines: r.Baselines})
+			asAgents[b.Name] = append(asAgents[b.Name], &result{Role: r.Role, Agents: audit{Score: b.Score}, Baselines: r.Baselines})
 		}
 	}
 	for name, scores := range asAgents {

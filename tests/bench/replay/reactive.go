@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/planner"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
@@ -35,8 +36,8 @@ func (s *resourceSite) playReactive(ctx context.Context, t *testing.T) (o outcom
 			for _, m := range b.chooseMigrations(secondOf(time.Now())) {
 				migrations++
 				copies.Go(func() {
-					defer b.isMoving[m.vm].Store(false)
-					if err := cluster.Hosts[m.from].MigrateDirectly(cluster.T.Context(), s.vms[m.vm].Name, cluster.Hosts[m.to]); err != nil {
+					defer b.isMoving[m.VM].Store(false)
+					if err := cluster.Hosts[m.From].MigrateDirectly(cluster.T.Context(), s.vms[m.VM].Name, cluster.Hosts[m.To]); err != nil {
 						cluster.T.Error(err)
 					}
 				})
@@ -48,7 +49,7 @@ func (s *resourceSite) playReactive(ctx context.Context, t *testing.T) (o outcom
 	return o
 }
 
-func (b *reactiveBalancer) chooseMigrations(second int) (chosen []migration) {
+func (b *reactiveBalancer) chooseMigrations(second int) (chosen []workload.Migration) {
 	b.measureShares(second)
 	for from := range b.hosts {
 		vms := b.listVMs(from)
@@ -60,7 +61,7 @@ func (b *reactiveBalancer) chooseMigrations(second int) (chosen []migration) {
 			}
 			if to := b.findEmptiestHost(vm); to >= 0 && b.isMoving[vm].CompareAndSwap(false, true) {
 				b.placement[vm] = to
-				chosen = append(chosen, migration{vm: vm, from: from, to: to})
+				chosen = append(chosen, workload.Migration{VM: vm, From: from, To: to})
 			}
 		}
 	}

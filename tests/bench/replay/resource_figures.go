@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/workload"
 )
 
 // preventedFigures are the shares of the loss without migrations that a policy prevents, of the sum over each kind's sites.
@@ -68,7 +69,7 @@ func computeResourceFigures(results []*resourceResult) (f resourceFigures) {
 		f.ResourcesFixed = &worst
 	}
 	for _, r := range results {
-		if r.Role == heldOut {
+		if r.Role == workload.HeldOut {
 			f.HeldOut.set(r.Kind, r.Agents, r.None)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/internal/hostmodel"
 	"headroom/planner"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
@@ -53,7 +54,7 @@ type resourceIncident struct {
 func drawResourceIncident(t *testing.T, source *resourceSite, k resourceIncidentKind, seed uint64) *resourceIncident {
 	random := rand.New(rand.NewPCG(seed, 71))
 	for range 1000 {
-		in := &resourceIncident{resourceIncidentKind: k, from: quietSeconds + random.IntN(stepSeconds)}
+		in := &resourceIncident{resourceIncidentKind: k, from: quietSeconds + random.IntN(workload.StepSeconds)}
 		in.to = in.from + 5*60 + random.IntN(10*60)
 		in.askedAt = in.from + random.IntN(in.to-in.from)
 		in.drawHost(source, random)

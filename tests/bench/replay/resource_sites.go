@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/internal/hostmodel"
+	"headroom/tests/bench/workload"
 	"headroom/tests/sites"
 )
 
@@ -48,7 +49,7 @@ var scarcities = map[kind]scarcity{
 type resourceRecipe struct {
 	name  string
 	kind  kind
-	role  role
+	role  workload.Role
 	trace string
 	day   int
 	variant
@@ -59,18 +60,18 @@ type variant struct{ balloonsAt, requestBytes, hostTraffic, siblingYield float64
 
 // resourceRecipes are fixed, as recipes are. The held-out sites have a trace to themselves.
 var resourceRecipes = []resourceRecipe{
-	{"memory-1", memoryKind, tuning, "rnd-2013-8", 12, variant{}},
-	{"memory-2", memoryKind, tuning, "rnd-2013-8", 20, variant{balloonsAt: 0.8}},
-	{"memory-held-out", memoryKind, heldOut, "rnd-2013-7-150", 24, variant{balloonsAt: 0.8}},
-	{"disk-1", diskKind, tuning, "rnd-2013-8", 12, variant{requestBytes: 64 << 10}},
-	{"disk-2", diskKind, tuning, "rnd-2013-8", 20, variant{requestBytes: 8 << 10}},
-	{"disk-held-out", diskKind, heldOut, "rnd-2013-7-150", 24, variant{requestBytes: 32 << 10}},
-	{"network-1", networkKind, tuning, "rnd-2013-8", 12, variant{}},
-	{"network-2", networkKind, tuning, "rnd-2013-8", 20, variant{hostTraffic: 300e6}},
-	{"network-held-out", networkKind, heldOut, "rnd-2013-7-150", 24, variant{hostTraffic: 150e6}},
-	{"smt-1", smtKind, tuning, "rnd-2013-8", 12, variant{siblingYield: 0.25}},
-	{"smt-2", smtKind, tuning, "rnd-2013-8", 20, variant{siblingYield: 0.15}},
-	{"smt-held-out", smtKind, heldOut, "rnd-2013-7-150", 24, variant{siblingYield: 0.3}},
+	{"memory-1", memoryKind, workload.Tuning, "rnd-2013-8", 12, variant{}},
+	{"memory-2", memoryKind, workload.Tuning, "rnd-2013-8", 20, variant{balloonsAt: 0.8}},
+	{"memory-held-out", memoryKind, workload.HeldOut, "rnd-2013-7-150", 24, variant{balloonsAt: 0.8}},
+	{"disk-1", diskKind, workload.Tuning, "rnd-2013-8", 12, variant{requestBytes: 64 << 10}},
+	{"disk-2", diskKind, workload.Tuning, "rnd-2013-8", 20, variant{requestBytes: 8 << 10}},
+	{"disk-held-out", diskKind, workload.HeldOut, "rnd-2013-7-150", 24, variant{requestBytes: 32 << 10}},
+	{"network-1", networkKind, workload.Tuning, "rnd-2013-8", 12, variant{}},
+	{"network-2", networkKind, workload.Tuning, "rnd-2013-8", 20, variant{hostTraffic: 300e6}},
+	{"network-held-out", networkKind, workload.HeldOut, "rnd-2013-7-150", 24, variant{hostTraffic: 150e6}},
+	{"smt-1", smtKind, workload.Tuning, "rnd-2013-8", 12, variant{siblingYield: 0.25}},
+	{"smt-2", smtKind, workload.Tuning, "rnd-2013-8", 20, variant{siblingYield: 0.15}},
+	{"smt-held-out", smtKind, workload.HeldOut, "rnd-2013-7-150", 24, variant{siblingYield: 0.3}},
 }
 
 func findResourceRecipe(name string) resourceRecipe {
@@ -79,7 +80,7 @@ func findResourceRecipe(name string) resourceRecipe {
 
 const (
 	resourceHosts, resourceVMs = 3, 12
-	resourceSteps              = 6 * 3600 / stepSeconds
+	resourceSteps              = 6 * 3600 / workload.StepSeconds
 	resourceVMGiB              = 8
 	hostOwnMiB                 = gib
 	// memorySiteOvercommit lets each host of a memory site take more VMs than it starts with.
@@ -90,7 +91,7 @@ const (
 	maxResourceSeeds = 5000
 	// A site qualifies if no host is full in the first calmSteps, one is for minShortSteps later, the VMs lose
 	// minLostShare of their time, and some fixed placement loses at most maxUnavoidable of that.
-	calmSteps, minShortSteps = settleSeconds / stepSeconds, 3
+	calmSteps, minShortSteps = workload.FastSettleSeconds / workload.StepSeconds, 3
 	maxUnavoidable           = 0.1
 )
 
@@ -110,8 +111,8 @@ type resourceSite struct {
 func drawResourceSite(ctx context.Context, t *testing.T, r resourceRecipe, recorded []recordedDay) *resourceSite {
 	for seed := uint64(1); seed <= maxResourceSeeds && ctx.Err() == nil; seed++ {
 		random := rand.New(rand.NewPCG(seed, 71))
-		s := &resourceSite{resourceRecipe: r, seed: seed, hour: random.IntN(25 - resourceSteps*stepSeconds/3600)}
-		s.seconds, s.overcommit = resourceSteps*stepSeconds, 1
+		s := &resourceSite{resourceRecipe: r, seed: seed, hour: random.IntN(25 - resourceSteps*workload.StepSeconds/3600)}
+		s.seconds, s.overcommit = resourceSteps*workload.StepSeconds, 1
 		if s.drawVMs(recorded, random); len(s.vms) < resourceVMs {
 			continue
 		}
@@ -125,15 +126,15 @@ func drawResourceSite(ctx context.Context, t *testing.T, r resourceRecipe, recor
 }
 
 func (s *resourceSite) drawVMs(recorded []recordedDay, random *rand.Rand) {
-	first, scarce := s.hour*3600/stepSeconds, scarcities[s.kind]
+	first, scarce := s.hour*3600/workload.StepSeconds, scarcities[s.kind]
 	storage := &hostmodel.Device{Name: "nas:/vms", Latency: time.Millisecond}
 	for _, i := range random.Perm(len(recorded)) {
 		vm := modelVM{requestBytes: s.requestBytes}
 		vm.VMSpec = sites.VMSpec{Name: fmt.Sprintf("vm%02d", len(s.vms)), VCPUs: recorded[i].vcpus, GiB: resourceVMGiB}
 		for c, steps := range recorded[i].columns {
-			vm.columns[c] = series{steps: steps[first : first+historySteps+resourceSteps+1], scale: 1, limit: math.Inf(1), seed: uint64(i)}
+			vm.columns[c] = workload.Series{Steps: steps[first : first+workload.HistorySteps+resourceSteps+1], Scale: 1, Limit: math.Inf(1), Seed: uint64(i)}
 		}
-		vm.columns[cpuColumn].limit, vm.columns[memoryColumn].limit = float64(vm.VCPUs), vm.GiB*gib
+		vm.columns[cpuColumn].Limit, vm.columns[memoryColumn].Limit = float64(vm.VCPUs), vm.GiB*gib
 		mean, peak := s.measureDemand(vm)
 		if peak < scarce.minPeak || mean < minMeanShare*peak {
 			continue
@@ -153,7 +154,7 @@ func (s *resourceSite) drawVMs(recorded []recordedDay, random *rand.Rand) {
 // sumStep returns a VM's demand for one limit in a step of the replay.
 func (vm *modelVM) sumStep(limit []column, step int) (sum float64) {
 	for _, c := range limit {
-		sum += vm.columns[c].valueAt(historySteps + step)
+		sum += vm.columns[c].ValueAt(workload.HistorySteps + step)
 	}
 	return sum
 }
@@ -180,7 +181,7 @@ func (s *resourceSite) scaleVMs(to float64) {
 	for i := range s.vms {
 		_, peak := s.measureDemand(s.vms[i])
 		for _, c := range slices.Concat(scarcities[s.kind].limits...) {
-			s.vms[i].columns[c].scale *= to / peak
+			s.vms[i].columns[c].Scale *= to / peak
 		}
 	}
 }
@@ -221,7 +222,7 @@ func (s *resourceSite) sizeHosts() {
 	for i := range s.vms {
 		for _, c := range slices.Concat(scarcities[s.kind].limits...) {
 			series := &s.vms[i].columns[c]
-			series.burst, series.limit = scarcities[s.kind].burst, min(series.limit, s.capacity)
+			series.Burst, series.Limit = scarcities[s.kind].burst, min(series.Limit, s.capacity)
 		}
 	}
 	for i := range resourceHosts {
