@@ -21,6 +21,9 @@ import (
 // Other programs read the last line by these names.
 func TestLastLine(t *testing.T) {
 	want := []string{
+		"recurring_baseline_ratio", "recurring_moves_per_vm_day", "recurring_oracle_ratio", "worst_set_ratio", "fast_moves_ratio",
+		"late_reliefs", "held_out",
+
 		"median_contention_ratio", "median_moves_ratio", "relieve_median_contention_ratio", "relieve_worst_contention_ratio",
 
 		"contention_ratio", "untuned_contention_ratio", "worst_contention_ratio", "moves_ratio", "forecast_ratio", "hosts_saved_percent",
@@ -29,9 +32,10 @@ func TestLastLine(t *testing.T) {
 		"round_ms", "day_headroom_s", "day_lrmmt_s", "rss_mib",
 	}
 	var got []string
-	kind := reflect.TypeFor[figures]()
-	for i := range kind.NumField() {
-		got = append(got, kind.Field(i).Tag.Get("json"))
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[figures]()) {
+		if !field.Anonymous {
+			got = append(got, field.Tag.Get("json"))
+		}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
@@ -246,12 +250,12 @@ func newSetResult(own, baseline float64) setResult {
 
 func TestRatiosAreToTheBestBaselineOfEachSet(t *testing.T) {
 	sets := []setResult{newSetResult(10, 80), newSetResult(200, 100)}
-	sets[0].Tuned, sets[0].Totals[noForecasts], sets[0].Smaller = true, total{40, 10}, map[int]float64{9: 70, 8: 90}
+	sets[0].Tuned, sets[0].Smaller = true, map[int]float64{9: 70, 8: 90}
 	var out figures
 	setTraceFigures(sets, &out)
-	got := fmt.Sprintf("%.2f %.2f %.2f %.2f %.2f %.0f",
-		*out.Contention, *out.UntunedContention, *out.WorstContention, *out.Migrations, *out.Forecast, *out.HostsSaved)
-	if want := "0.50 2.00 2.00 0.50 0.25 10"; got != want {
+	got := fmt.Sprintf("%.2f %.2f %.2f %.2f %.0f",
+		*out.Contention, *out.UntunedContention, *out.WorstContention, *out.Migrations, *out.HostsSaved)
+	if want := "0.50 2.00 2.00 0.50 10"; got != want {
 		t.Errorf("figures %s, want %s", got, want)
 	}
 }

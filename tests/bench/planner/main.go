@@ -1,10 +1,9 @@
-// Command planner measures the planner: the contention that it leaves on recorded traces compared with
-// other balancers, and its cost. It also compares the simulator with the output of
-// CloudSim, and with -only hbal the planner with Ganeti's balancer.
+// Command planner measures the planner: the contention that it leaves on sites with recorded demand, compared with
+// other balancers and with an earlier release, and its cost. It also compares the simulator with the output of CloudSim.
+// With -only traces it plays large clusters in steps of five minutes, and with -only hbal it compares with Ganeti's balancer.
 //
-// `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces of allTraces. With -doc
-// the command writes tests/bench/results/planner.md and its chart. The last line is a JSON object; a
-// figure that was not measured is null.
+// `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces. With -doc the command writes
+// tests/bench/results/planner.md. The last line is a JSON object; a figure that was not measured is null.
 package main
 
 import (
@@ -13,7 +12,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -27,6 +25,9 @@ import (
 
 // figures is the last line.
 type figures struct {
+	siteFigures
+	HeldOut siteFigures `json:"held_out"`
+
 	MedianContention  *float64 `json:"median_contention_ratio"` // of the sets that nothing was tuned on
 	MedianMigrations  *float64 `json:"median_moves_ratio"`
 	RelieveContention *float64 `json:"relieve_median_contention_ratio"`
@@ -51,6 +52,7 @@ type figures struct {
 // results is what the parts have measured.
 type results struct {
 	figures
+	sites     []*siteResult
 	cloudSim  []cloudSimResult
 	sets      []setResult
 	days      int
@@ -68,17 +70,21 @@ type options struct {
 	traces    string
 	days      int
 	dirs      []string // of the traces to compare on; empty: all
-	sets      []string // for the part alone; empty: all
 	resume    string   // file
 	snapshots []string // for the part hbal; empty: all
+
+	// These are for the part sites.
+	sets                       []siteSet // empty: all
+	cache, record              string
+	tuningOnly, skipsAblations bool
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "directory of the unpacked traces")
-	flag.IntVar(&o.days, "days", 31, "use at most so many days of each trace; ten take a third of the time")
-	flag.StringVar(&o.resume, "resume", "", "keep the results of each trace in this `file`, and leave out the traces that it has")
-	flag.Func("folders", "compare only on these `traces`, such as GCD_VMs,20110306", func(list string) error {
+	flag.IntVar(&o.days, "days", 31, "with -only traces: use at most so many days of each trace; ten take a third of the time")
+	flag.StringVar(&o.resume, "resume", "", "with -only traces: keep the results of each trace in this `file`, and leave out the traces that it has")
+	flag.Func("folders", "with -only traces: compare only on these `traces`, such as GCD_VMs,20110306", func(list string) error {
 		o.dirs = strings.Split(list, ",")
 		for _, dir := range o.dirs {
 			if !slices.ContainsFunc(allTraces, func(t trace) bool { return t.dir == dir }) {
@@ -91,10 +97,7 @@ func main() {
 		o.snapshots = strings.Split(list, ",")
 		return nil
 	})
-	flag.Func("set", "with -only alone: use only this `set`, such as 'cores, tight'; may be repeated", func(label string) error {
-		o.sets = append(o.sets, label)
-		return nil
-	})
+	o.defineSiteFlags()
 	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
 	var names []string
 	for _, p := range benchmarkParts() {
@@ -103,9 +106,25 @@ func main() {
 	runner.Main(runner.Benchmark[figures]{Name: "planner", Title: "Planner", Summary: pageSummary, Parts: names, Measure: o.measureParts})
 }
 
+func (o *options) defineSiteFlags() {
+	flag.Func("sets", "play only the sites of these `sets`, such as recurring,mixed", func(list string) error {
+		for name := range strings.SplitSeq(list, ",") {
+			if !slices.Contains(siteSets, siteSet(name)) {
+				return fmt.Errorf("%q is none of %v", name, siteSets)
+			}
+			o.sets = append(o.sets, siteSet(name))
+		}
+		return nil
+	})
+	flag.BoolVar(&o.tuningOnly, "tuning", false, "leave out the held-out sites; use this while you change the planner")
+	flag.BoolVar(&o.skipsAblations, "no-ablations", false, "do not play the sites without history and forecasts")
+	flag.StringVar(&o.cache, "cache", "", "keep forecasts and baselines in this `directory`; empty it after a change of these, or of the sites")
+	flag.StringVar(&o.record, "record", "", "write the planner's results to this `file`, as a new reference.jsonl")
+}
+
 func (o *options) measureParts(ctx context.Context, run *runner.Run) (figures, error) {
 	if o.traces == "" {
-		return figures{}, errors.New("give -traces DIR or set HEADROOM_TRACES: a folder with 20110303, fastStorage-2013-8 and others")
+		return figures{}, errors.New("give -traces DIR or set HEADROOM_TRACES: a directory with rnd-2013-8, 20110303 and others")
 	}
 	if o.days < 1 {
 		return figures{}, errors.New("-days must be 1 or more")
@@ -121,10 +140,8 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (figures, e
 	for _, s := range r.sections() {
 		run.Page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if run.Doc == "" || !run.IsWhole() || len(r.sets) == 0 {
-		return r.figures, nil
-	}
-	return r.figures, os.WriteFile(filepath.Join(filepath.Dir(run.Doc), chartFile), []byte(drawChart(r.sets)), 0o644)
+	run.LacksSections = len(o.sets) > 0 || o.tuningOnly || o.skipsAblations || o.record != ""
+	return r.figures, nil
 }
 
 // part is one part of the benchmark. Each can be measured alone.
@@ -134,8 +151,8 @@ type part struct {
 }
 
 func benchmarkParts() []part {
-	return []part{{"round", measureRound}, {"fidelity", measureFidelity}, {"traces", compareOnTraces},
-		{"day", measureDay}, {"hbal", compareHbal}, {"growth", measureGrowth}, {"alone", measureAlone}}
+	return []part{{"round", measureRound}, {"fidelity", measureFidelity}, {"sites", measureSites},
+		{"traces", compareOnTraces}, {"day", measureDay}, {"hbal", compareHbal}, {"growth", measureGrowth}}
 }
 
 // usualParts is how many of the parts run without -only.

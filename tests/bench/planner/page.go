@@ -13,9 +13,6 @@ const pageSummary = "How much contention does headroom leave on recorded demand,
 	"The clusters are simulated, and the baselines are models implemented in this repository. " +
 	"The planner, its settings and the forecasts are those of the agent."
 
-// chartFile is where the chart is, seen from the page.
-const chartFile = "planner.svg"
-
 // section is one section of the page.
 type section struct{ title, howToRead, table string }
 
@@ -30,19 +27,18 @@ func (r *results) sections() []section {
 			r.describeLeftOut(), r.figureTable()},
 		{"Sets", "Results are contention in core-seconds / number of migrations. " +
 			"Traces marked * were used to tune or try out the planner's constants.", setTable(r.sets)},
-		{"What each part is worth", "Each row disables a component or injects faults. " +
+		{"Faults", "Each row injects faults. " +
 			"The first two figures are relative to the unmodified run, and the last to the best baseline. They cover the \"cores\" sets of " +
 			strings.Join(slices.DeleteFunc(slices.Clone(variantTraces), r.lacksTrace), " and ") + ". " +
-			"A one-day trace is too short for the far forecast and its LSTM. " +
 			"Only the last row injects the faults into the baselines too.", variantTable(r.sets)},
 		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
 			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
 		{"Cost", "CPU time on the machine above.", costTable(r.costs)},
 		{"Compared with CloudSim", "The simulator reproduces a published benchmark, so each pair of columns should be equal.", cloudSimTable(r.cloudSim)},
 	}
-	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
+	all = slices.DeleteFunc(append(r.siteSections(), all...), func(s section) bool { return s.table == "" })
 	if len(r.sets) > 0 {
-		all = append(all, section{"Method", "All policies run under the same conditions.",
+		all = append(all, section{"Method of the large clusters", "All policies run under the same conditions.",
 			fmt.Sprintf(method, 100*traces.TargetUtilization, 100*traces.LargestTraffic, r.days, placements, morePlacements, largeCluster)})
 	}
 	return all
@@ -66,8 +62,7 @@ func (r *results) describeLeftOut() string {
 	return " **This run left out " + strings.Join(lacking, ", ") + "**, so the worst set of the whole benchmark may be worse."
 }
 
-const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.
-- ` + "`reactive-N`" + ` migrates the busiest VMs from a host whose load exceeds N %% to the least loaded host; N defaults to 85. ` + "`balance-N`" + ` is a central balancer, like DRS: it migrates VMs as long as a migration improves the balance as much as closing a load gap of N %% would.
+const method = `- ` + "`reactive-N`" + ` migrates the busiest VMs from a host whose load exceeds N %% to the least loaded host; N defaults to 85. ` + "`balance-N`" + ` is a central balancer, like DRS: it migrates VMs as long as a migration improves the balance as much as closing a load gap of N %% would.
 - ` + "`imbalance-N`" + ` and ` + "`score-N`" + ` implement the rules in the source code of Proxmox VE 9.2 and Incus 7, with a threshold of N %%; the defaults are 30 and 20. They balance the mean of CPU and memory utilisation, and do not aim to reduce contention. Proxmox VE's imbalance metric shrinks as a cluster grows, so its model also runs at 5 %%. Neither product itself was run.
 - ` + "`sandpiper`" + ` (Wood et al., 2007) and ` + "`n-sigma`" + ` (Bashir et al., 2021) evaluate a host by its last 30 samples. Like the two models above, they ignore disk and network load.
 - Only GCD_VMs is unrelated to the tuning data. The four sets of rnd-2013-7-150 contain different VMs from the same data centre and month as a tuning trace, and 20110306 is a different day from the same source as another.
@@ -92,14 +87,13 @@ func (r *results) figureTable() string {
 		{"contention, mean of all sets", r.Contention},
 		{"contention, worst set", r.WorstContention}, {"contention, worst set with `relieve`", r.RelieveWorst},
 		{"migrations, mean of all sets", r.Migrations},
-		{"contention with forecasts / without", r.Forecast},
 		{"hosts saved at the baseline's contention, in clusters of ten or more, %", r.HostsSaved},
 	} {
 		if f.value != nil {
 			fmt.Fprintf(&b, "| %s | %.2f |\n", f.name, *f.value)
 		}
 	}
-	return b.String() + "\n![Contention against migrations for headroom and each baseline, as means over all sets](" + chartFile + ")\n"
+	return b.String()
 }
 
 func setTable(sets []setResult) string {

@@ -69,7 +69,7 @@ func TestSetWithoutContentionHasFiniteFigures(t *testing.T) {
 		if _, err := json.Marshal(r.figures); err != nil || *r.MedianContention != c.want {
 			t.Errorf("%+v: ratio %v, error %v", c, *r.MedianContention, err)
 		}
-		if page := fmt.Sprint(r.sections(), drawChart(r.sets)); strings.Contains(page, "NaN") || strings.Contains(page, "+Inf") {
+		if page := fmt.Sprint(r.sections()); strings.Contains(page, "NaN") || strings.Contains(page, "+Inf") {
 			t.Errorf("%+v: %s", c, page)
 		}
 	}

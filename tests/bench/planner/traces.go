@@ -37,7 +37,7 @@ const (
 
 var baselines = simulate.Rivals()
 
-// variant is headroom with less knowledge or with faults. These take long, so each runs only on
+// variant is headroom with faults. These take long, so each runs only on
 // the roomy set without traffic of some traces.
 type variant struct {
 	name    string
@@ -47,17 +47,9 @@ type variant struct {
 // hitsBaselines says whether the rivals have the faults of the variant, too.
 func (v *variant) hitsBaselines() bool { return v.options.Faults.UnmanagedHosts > 0 }
 
-const noForecasts = "without both forecasts"
-
 var (
 	variantTraces = []string{"fastStorage-2013-8", "20110306"}
 	variants      = []variant{
-		{"without the near forecast", simulate.Options{Without: simulate.NearForecast}},
-		{"without the far forecast", simulate.Options{Without: simulate.FarForecast}},
-		{"without the LSTM", simulate.Options{Without: simulate.LSTM}},
-		{noForecasts, simulate.Options{Without: simulate.NearForecast | simulate.FarForecast}},
-		{"without correlated peaks", simulate.Options{Without: simulate.CommonPast}},
-		{"without both forecasts and correlated peaks", simulate.Options{Without: simulate.NearForecast | simulate.FarForecast | simulate.CommonPast}},
 		{"a third of gossip lost, a tenth of migrations failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
 		{"the same, and one agent in 20 dead", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, DeadAgents: 0.05}}},
 		{"the same, but the baselines also lose those hosts and migrations",
@@ -306,9 +298,6 @@ func setTraceFigures(sets []setResult, out *figures) {
 		out.MedianContention, out.MedianMigrations = &s.contention.Median, &s.migrations.Median
 		out.RelieveContention = new(findStanding(sets, relieving, "").contention.Median)
 		out.RelieveWorst = new(findStanding(all, relieving, "").contention.Most)
-	}
-	if without, n := meanRatios(sets, noForecasts, ours); n > 0 {
-		out.Forecast = new(1 / without.Contention)
 	}
 	worst, saved, large := 0.0, 0.0, 0
 	for i := range sets {
