@@ -32,6 +32,8 @@ const (
 	inventoryInterval = 5 * time.Second
 	// inventoryPause is the least time between two inventories: the platform must have time for others.
 	inventoryPause = time.Second
+	// eventSettleTime lets the other steps of an event take effect, so that the inventory does not race with them.
+	eventSettleTime = 5 * time.Millisecond
 	// maxInventoryAge is how old an inventory may be for planning. A hypervisor that
 	// hangs gives no new one.
 	maxInventoryAge = 6 * inventoryInterval
@@ -47,10 +49,7 @@ func (a *Agent) takeInventories(ctx context.Context) error {
 		inv := a.readInventory(ctx)
 		a.endAlarmsOfRunningVMs(&inv)
 		inv.uplinks = search.findUplinks(&inv)
-		select {
-		case <-a.inventories:
-		default:
-		}
+		discardPending(a.inventories)
 		select {
 		case a.inventories <- inv:
 		case <-ctx.Done():
@@ -67,6 +66,16 @@ func (a *Agent) takeInventories(ctx context.Context) error {
 		case <-tick.C:
 		case <-a.inventoryRequests:
 		}
+		driver.Sleep(ctx, eventSettleTime)
+		discardPending(tick.C) // the next inventory answers these too
+		discardPending(a.inventoryRequests)
+	}
+}
+
+func discardPending[T any](c <-chan T) {
+	select {
+	case <-c:
+	default:
 	}
 }
 

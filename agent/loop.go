@@ -17,8 +17,12 @@ import (
 // learnedBlob is where the history keeps what earlier migrations taught.
 const learnedBlob = "learned"
 
-// roundDelay lets each round follow the sample that is due with it. The order of two timers of one instant is random.
-const roundDelay = time.Millisecond
+// The order of timers that fire at one instant is random. These offsets put the round after the sample, and both
+// after all that is due at whole seconds.
+const (
+	sampleOffset = time.Millisecond
+	roundOffset  = 2 * time.Millisecond
+)
 
 // loop is what the goroutine that samples and plans owns.
 type loop struct {
@@ -47,11 +51,10 @@ func (a *Agent) runLoop(ctx context.Context) error {
 	}
 	l.vms = vms.New(vms.Options{Sampler: a.opts.Sampler, Links: a.opts.Links, Store: a.sampleStore(), Logger: a.log,
 		Sampling: cfg.Sampling, Forecast: cfg.Forecast, Resources: vms.ForecastResources(cfg.Planner), NoteForecast: a.totals.AddForecastOutcome})
-	sample := time.NewTicker(cfg.Sampling.Interval.Duration)
-	time.Sleep(roundDelay)
-	round := time.NewTicker(cfg.Planner.Round.Duration)
-	defer sample.Stop()
-	defer round.Stop()
+	sample, stopSamples := startTicker(cfg.Sampling.Interval.Duration, sampleOffset)
+	round, stopRounds := startTicker(cfg.Planner.Round.Duration, roundOffset)
+	defer stopSamples()
+	defer stopRounds()
 	for {
 		select {
 		case <-ctx.Done():
@@ -61,10 +64,10 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			l.applyInventory(inv)
 			l.publishView()
 			a.handovers.forgetListed(a.view.Load().Host.VMs, inv.at)
-		case <-sample.C:
+		case <-sample:
 			l.vms.Sample(toStrings(a.driver.Snapshot().Outgoing))
 			l.publishView()
-		case <-round.C:
+		case <-round:
 			l.planRound(ctx)
 			l.publishView()
 		case <-l.awaitRoundRequest():
@@ -85,6 +88,16 @@ func (a *Agent) runLoop(ctx context.Context) error {
 		case f := <-a.farForecasts:
 			l.vms.SetFarForecasts(f)
 		}
+	}
+}
+
+// startTicker ticks at each multiple of a period, plus an offset.
+func startTicker(period, offset time.Duration) (ticks <-chan time.Time, stop func()) {
+	ticker := time.NewTicker(period + offset)
+	align := time.AfterFunc(offset, func() { ticker.Reset(period) })
+	return ticker.C, func() {
+		align.Stop()
+		ticker.Stop()
 	}
 }
 

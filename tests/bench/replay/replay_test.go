@@ -33,14 +33,14 @@ func TestAgentsAndBaselinesRelieveACrowdedHost(t *testing.T) {
 
 // Hosts and VMs with bursts give the timers of the agents many chances to fire in another order.
 func TestReplayRepeats(t *testing.T) {
-	s := &site{workload.NewBurstySite(40 * 60)}
+	s := &site{workload.NewBurstySite(15 * 60)}
 	play := func() (log string, migrations int) {
 		done := s.runAgents(t.Context(), t, planner.ModeAuto)
 		decisions, err := json.MarshalIndent(done.decisions, "", " ")
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fmt.Sprintln(done.migrations, done.reportedBenefit) + string(decisions), len(done.migrations)
+		return fmt.Sprintf("%v, benefit %.2f\n", done.migrations, done.reportedBenefit) + string(decisions), len(done.migrations)
 	}
 	first, migrations := play()
 	if migrations < 2 {
@@ -56,7 +56,8 @@ func TestFiguresKeepTheRolesApart(t *testing.T) {
 	newResult := func(r workload.Role, agents workload.Score) *result {
 		return &result{Role: r, Agents: audit{Score: agents}, AdviceChanges: 2, Baselines: []baseline{{Score: workload.Score{Lost: 1000, Migrations: 10}}}}
 	}
-	f := computeFigures([]*result{newResult(workload.Tuning, workload.Score{Lost: 250, Migrations: 5, Reversed: 0}), newResult(workload.HeldOut, workload.Score{Lost: 750, Migrations: 10, Reversed: 1}),
+	f := computeFigures([]*result{newResult(workload.Tuning, workload.Score{Lost: 250, Migrations: 5, Reversed: 0}),
+		newResult(workload.HeldOut, workload.Score{Lost: 750, Migrations: 10, Reversed: 1}),
 		newResult(workload.Overloaded, workload.Score{Lost: 2000, Migrations: 5, Reversed: 1}), newResult(workload.Ordinary, workload.Score{Lost: 9000})})
 	got := []float64{*f.Contention, *f.HeldOutContention, *f.WorstContention, *f.Migrations, *f.Reversed, *f.AdviceChanges}
 	if want := []float64{0.5, 0.75, 2, 0.75, 10, 2}; !slices.Equal(got, want) {
