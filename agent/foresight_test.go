@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 
 // A nightly job is known from two weeks of history. Its VM or a neighbour has left before
 // the job begins, although nothing in the hours before it tells of it. In mode approve, an
-// operator can approve the move as soon as it is planned.
+// operator can approve the migration well before the job.
 func TestNightlyJobIsForeseen(t *testing.T) {
 	for _, mode := range []string{"auto", "approve"} {
 		t.Run(mode, func(t *testing.T) { testNightlyJob(t, mode) })
@@ -33,19 +34,22 @@ func testNightlyJob(t *testing.T, mode string) {
 		h := f.hosts[0]
 		h.store.SetSeries(history.Key{VM: batch, Signal: history.CPUUsed}, nightly)
 		h.store.SetSeries(history.Key{VM: web, Signal: history.CPUUsed}, func(time.Time) float64 { return 0.4 })
-		var planned []api.PlannedMove
-		f.waitUntil(10*time.Minute, "a move is planned", func() bool {
-			p, err := h.Plan(f.t.Context())
-			planned = p.Planned
-			return err == nil && len(planned) > 0
+		var foreseen api.Decision
+		f.waitUntil(10*time.Minute, "a migration is decided", func() bool {
+			list, err := h.Decisions(api.Query{Limit: 10})
+			i := slices.IndexFunc(list.Items, func(d api.Decision) bool { return d.To != "" })
+			if i >= 0 {
+				foreseen = list.Items[i]
+			}
+			return err == nil && i >= 0
 		}, batch, web)
-		if m := planned[0]; m.StartAt.After(job) || m.ContentionAt.Sub(job).Abs() > 15*time.Minute || m.Probability < 0.5 || m.To != "h1" {
-			t.Errorf("planned %+v before the job at %v", m, job)
+		if at := foreseen.ContentionAt; at == nil || at.Sub(job).Abs() > 15*time.Minute || foreseen.To != "h1" {
+			t.Errorf("decided %+v before the job at %v", foreseen, job)
 		}
 		if mode == "approve" {
-			f.waitUntil(time.Minute, "the planned move is approved", func() bool {
-				a, err := h.Answer(planned[0].VM, true)
-				return err == nil && a.Until.After(planned[0].StartAt)
+			f.waitUntil(time.Minute, "the migration is approved", func() bool {
+				_, err := h.Answer(foreseen.VM, true)
+				return err == nil
 			}, batch, web)
 		}
 		f.waitUntil(time.Until(job), "one of the two VMs has left", func() bool { return f.runnersOf(batch) == "h1" || f.runnersOf(web) == "h1" }, batch, web)

@@ -98,7 +98,7 @@ func (r *Round) rankCandidates() []candidate {
 	}
 	all = append(all, r.listOfflineCandidates()...)
 	r.assignDisplacements(all)
-	whyNoGain, empty := r.whyNoGain(), r.h.emptyRiskHost()
+	whyNoGain, empty := r.whyNoGain(), r.host.Emptied()
 	for i := range all {
 		c := &all[i]
 		r.assignBalance(c)
@@ -112,7 +112,7 @@ func (r *Round) rankCandidates() []candidate {
 		}
 		e.Refusals = nil
 		c.Evaluation, c.best = e, e.Net-e.Waiting
-		c.Sufficient, c.NetPerCost = e.Residual <= r.leastGain(), float64(e.Net/e.Cost.Total)
+		c.Sufficient, c.NetPerCost = e.Residual <= r.leastGain(CauseContention), float64(e.Net/e.Cost.Total)
 		if len(c.Refusals) == 0 {
 			c.best -= max(c.swapRisk, CoreSeconds(empty.Added(&c.arriving).Total))
 		}

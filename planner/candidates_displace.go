@@ -51,7 +51,7 @@ func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy
 }
 
 // askForCapacity asks the host to make room at which a move would gain most, if memory alone stands
-// against it, or else a host for an exchange. It returns that host; empty: there is none. Advice and plans make nobody move.
+// against it, or else a host for an exchange. It returns that host; empty: there is none. Advice makes nobody move.
 func (s *search) askForCapacity() HostID {
 	var best *option
 	for i := range s.options {
@@ -66,7 +66,7 @@ func (s *search) askForCapacity() HostID {
 			return asked
 		}
 	}
-	if best == nil || s.Decision.Action == ActionPlan {
+	if best == nil {
 		return ""
 	}
 	need := s.needOf(best.c, best.c.vms[0])
@@ -79,6 +79,9 @@ func (s *search) askForCapacity() HostID {
 // the VMs of another host move.
 func (s *search) mayAskForCapacity(o *option) bool {
 	c := o.c
+	if s.host.IsPatient { // several slow copies in a row cost more than a better placement gains
+		return false
+	}
 	if s.isRepeat(c, o.To) && s.findMeasuredShare(c) > 0.5 { // the damping might keep it from following
 		return false
 	}
@@ -190,7 +193,7 @@ func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == Refu
 // for a moment, so only contention that has begun or keeps recurring is worth it.
 func (s *search) askForSwap() HostID {
 	isShort := s.host.Lack(risk.Present) > 0
-	if !isShort && !s.hasRecurringContention() || s.Decision.Action == ActionPlan {
+	if !isShort && !s.hasRecurringContention() {
 		return ""
 	}
 	var wanted []*option
@@ -235,7 +238,7 @@ func (r *Round) assignSwaps(all []candidate, need *Need) {
 		return
 	}
 	// What the other host has without that VM, if it is as large as this one. Only a probe tells.
-	other := r.h.emptyRiskHost()
+	other := r.host.Emptied()
 	for resource, share := range [risk.Resources]float64{need.SourceLoad, 0, need.SourceDiskLoad, need.SourceNetworkLoad} {
 		rest := toScenario(share*other.Limits[resource] - demand.At(risk.Resource(resource), risk.Present))
 		other.Demand[resource].Ahead = slices.Repeat([]float32{rest}, risk.AheadSteps)

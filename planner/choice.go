@@ -39,7 +39,7 @@ type search struct {
 // gain there. Another VM is probed only if it seems to be the better choice.
 func (r *Round) Finish(probe Prober) Conclusion {
 	if len(r.candidates) == 0 {
-		unchanged := lessons{plans: r.State.Plans, rest: r.State.Rest, askedForCapacity: r.State.AskedForRoom, unprobed: r.State.Unprobed}
+		unchanged := lessons{rest: r.State.Rest, askedForCapacity: r.State.AskedForRoom, unprobed: r.State.Unprobed}
 		return Conclusion{Decision: r.Decision, lessons: &unchanged}
 	}
 	s := &search{Round: r, probe: probe}
@@ -162,7 +162,7 @@ func (s *search) conclude() Conclusion {
 			c.duty, c.violation = CauseRule, c.apart
 		}
 		d.Inputs, d.Foreseen, d.ContentionAt, d.Resource = s.stay.Inputs, false, s.stay.ContentionAt, s.stay.Resource
-		learnt.plans = s.propose(&d, c, &best.Evaluation)
+		s.propose(&d, c, &best.Evaluation)
 	}
 	out := d.chooseOption(slices.DeleteFunc(slices.Clone(s.options), func(o option) bool { return o.c != c }), s.p)
 	out.lessons = learnt
@@ -179,8 +179,6 @@ func (s *search) conclude() Conclusion {
 			learnt.followers = append(learnt.followers, follower)
 			out.Destinations = out.Destinations[:1] // they must know where to
 		}
-	case out.Decision.Action == ActionPlan:
-		learnt.rest = s.newRest(&out.Decision, min(replanInterval, learnt.plans[0].StartAt.Sub(s.now)))
 	case out.Decision.Cause == CauseBalance: // such advice may stand for weeks, and its N+1 check asks every host
 		learnt.rest = s.newRest(&out.Decision, balanceAdviceBackoffs*s.p.RefusalBackoff)
 	default: // an operator should not see another VM or host in each round
@@ -199,11 +197,9 @@ func (s *search) conclude() Conclusion {
 // is short of something, or while another one makes room.
 func (s *search) concludeStaying(out *Conclusion) {
 	d, learnt := &out.Decision, out.lessons
-	if d.Action == ActionPlan {
-		learnt.plans = s.State.Plans
-	} else if s.h.followsPlan() && d.RefusedKinds[RefuseConcurrency] > 0 {
+	if s.h.followsPlan() && d.RefusedKinds[RefuseConcurrency] > 0 {
 		d.setAction(ActionStay, "this host is being drained, and %s waits until its destination receives fewer VMs", d.vmLabel())
-	} else if s.stay.Action == ActionStay && !d.Foreseen {
+	} else if s.stay.Action == ActionStay && !d.foreseesImminentContention() {
 		d.Action, d.Reason = ActionStay, s.stay.Reason
 		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil
 		d.RelievedResource, d.LargestConsumer = "", ""

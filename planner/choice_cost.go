@@ -106,7 +106,7 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 		refusals, copying = append(refusals, plan.refusals...), copying+plan.time
 		s.addCopyCosts(cost, vm, &plan, dst)
 	}
-	s.addTimingCosts(e, c, copying)
+	s.addLifetimeCost(e, c, copying)
 	e.Waiting = CoreSeconds(s.host.Lack(risk.Present) * copying.Seconds())
 	if dst != nil {
 		s.addDestinationCosts(cost, c, dst)
@@ -190,13 +190,13 @@ func latencyClass(rtt time.Duration, known bool) int {
 	return 3
 }
 
-// A migration must end before the shortage begins, and only pays for as long as the load and the VM last after it.
+// A migration must end before the shortage begins, and only pays for as long as the VM runs after it.
 
 const (
 	// A host looks ahead for lookaheadCopies times the copy of a typical VM, since a rise may need several migrations.
 	lookaheadCopies = 2
 	maxLookahead    = 30 * time.Minute
-	// promptCopy is the copy time up to which a load is taken to outlast the copy. It is also the margin for the end of a VM.
+	// promptCopy is the lookahead up to which copies count as fast. It is also the margin for the end of a VM.
 	promptCopy = 2 * time.Minute
 	// copyShare is what a copy gets of a saturated disk or uplink.
 	copyShare = 0.5
@@ -258,22 +258,16 @@ func (s *source) riseBonus(c *candidate) CoreSeconds {
 	return s.p.Price() * CoreSeconds(min(1, share))
 }
 
-// addTimingCosts takes back the part of the gain that would come after the load or the VM has ended.
-func (s *source) addTimingCosts(e *Evaluation, c *candidate, copying time.Duration) {
-	if c.duty != "" {
+// addLifetimeCost takes back the part of the gain that would come after the VM has ended.
+func (s *source) addLifetimeCost(e *Evaluation, c *candidate, copying time.Duration) {
+	endsIn := c.vms[0].EndsIn
+	if c.duty != "" || endsIn <= 0 {
 		return
 	}
-	shareOfGain := func(d time.Duration) float64 { return min(1, max(0, d.Seconds()/risk.PresentSeconds)) }
-	if endsIn := c.vms[0].EndsIn; endsIn > 0 {
-		missed := (1 - shareOfGain(endsIn-copying-promptCopy)) * float64(max(0, e.Gain+c.balanceGain))
-		s.addTerm(&e.Cost, groupRisk, "lifetime", missed, func() string {
-			return fmt.Sprintf("VMs like it are short-lived here, and it is expected to end in %s", roundDuration(endsIn))
-		})
-		return
-	}
-	missed := shareOfGain(copying-promptCopy) * max(0, min(c.saved.Soon, float64(e.Gain)))
-	s.addTerm(&e.Cost, groupRisk, "delay", missed, func() string {
-		return fmt.Sprintf("the present load may be over before a copy of %s has ended", roundDuration(copying))
+	gainedShare := min(1, max(0, (endsIn-copying-promptCopy).Seconds()/risk.PresentSeconds))
+	missed := (1 - gainedShare) * float64(max(0, e.Gain+c.balanceGain))
+	s.addTerm(&e.Cost, groupRisk, "lifetime", missed, func() string {
+		return fmt.Sprintf("VMs like it are short-lived here, and it is expected to end in %s", roundDuration(endsIn))
 	})
 }
 

@@ -20,6 +20,8 @@ const (
 	// forecast counts only beyond what the host's cores do in trafficNoiseSeconds.
 	trafficMargin       = 0.5
 	trafficNoiseSeconds = 120
+	// The gain over a payback period counts only beyond paybackNoiseShare of what the host's cores do in that time.
+	paybackNoiseShare = 0.001
 	// repeatTime is how long after a migration only contention in the history moves a VM again.
 	repeatTime = 15 * time.Minute
 	// reversalTime is the same for a return, which also costs reversalPrices times the price of a migration.
@@ -32,6 +34,7 @@ const (
 // The names of the cost terms.
 const (
 	marginTerm      = "margin"
+	noiseTerm       = "noise"
 	reversalTerm    = "reversal"
 	unconfirmedTerm = "unconfirmed"
 )
@@ -74,8 +77,13 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	if resource := c.saved.MainResource(); resource.IsTraffic() {
 		margin = max(margin, trafficMargin)
 		noise := min(max(0, c.saved.Later()), trafficNoiseSeconds*s.host.Limits[risk.CPU])
-		s.addTerm(&e.Cost, groupRisk, "noise", noise, func() string {
+		s.addTerm(&e.Cost, groupRisk, noiseTerm, noise, func() string {
 			return fmt.Sprintf("%s traffic seldom repeats its history closely enough for a small gain", resource)
+		})
+	} else if s.host.IsPatient {
+		noise := min(float64(e.Gain), paybackNoiseShare*s.host.Payback.Seconds()*s.host.Limits[risk.CPU])
+		s.addTerm(&e.Cost, groupRisk, noiseTerm, noise, func() string {
+			return "the next days seldom repeat the last week closely enough for a small gain"
 		})
 	}
 	if s.isReversal(c, dst.Host) {
@@ -151,6 +159,7 @@ func (s *source) findMeasuredHost() *risk.Host {
 		h := *s.h
 		h.Held, h.sums = nil, nil
 		s.measured = new(h.stayingRiskHost(s.now, demands))
+		s.measured.Payback, s.measured.IsPatient = s.host.Payback, s.host.IsPatient
 	}
 	return s.measured
 }
@@ -169,9 +178,9 @@ func (s *source) refuseForGain(e *Evaluation, c *candidate, need CoreSeconds) Re
 	}
 	text := s.formatText("gains %.2f core-seconds and needs more than %.2f", e.Gain, need)
 	switch {
-	case e.Gain > s.requiredGain(e.Cost.Total-repeat):
+	case e.Gain > s.requiredGain(e, e.Cost.Total-repeat):
 		return refuse(RefuseCooldown, "%s", s.describeRepeat(c))
-	case e.Gain > s.requiredGain(e.Cost.Total-margin):
+	case e.Gain > s.requiredGain(e, e.Cost.Total-margin):
 		text += ", because much of the risk would only shift to that host"
 	}
 	return Refusal{Kind: RefuseGain, Text: text}

@@ -74,10 +74,14 @@ type source struct {
 	host    risk.Host
 	total   risk.Risk
 	busy    *risk.Busy // of host; nil until the first candidate
+	// expectsShortage is true if the present demand or a forecast exceeds a limit.
+	expectsShortage bool
+	// peakEndsAt is when the known peak should end that the host sits out; zero: there is none.
+	peakEndsAt time.Time
 	// measured caches findMeasuredHost.
 	measured *risk.Host
 	// loads is the same sum by the near forecasts, and outlook their first contention. They
-	// tell people what to expect and when, and decide nothing but the time of a move.
+	// tell people what to expect and when, and decide nothing.
 	loads   resourceLoads
 	outlook Outlook
 	shares  [risk.Resources]float64 // the meanShare of each of loads
@@ -120,7 +124,8 @@ func newLeanSource(now time.Time, h Host, p Policy) *source {
 	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: h.listScenarios(now), loads: resourceLoads{grid: h.forecastGrid()}}
 	s.use, s.excess = h.useAtPeak(), h.excessMemory()
 	s.host = h.stayingRiskHost(now, s.demands)
-	s.total = s.host.Risk()
+	s.expectsShortage = s.isShortSoon() || s.isShortLater()
+	s.setPayback(h.findPayback(&s.host.Demand))
 	return s
 }
 
@@ -150,6 +155,9 @@ func newSourceOf(now time.Time, vm VM, src Host, p Policy) (*source, candidate) 
 		src.VMs = append(slices.Clip(src.VMs), vm)
 	}
 	s := newSource(now, src, p)
+	if load := s.classifyLoad(); load == loadUrgent || load == loadUnexplained {
+		s.setPayback(0)
+	}
 	c := s.newCandidate(s.h.indexOfVM(vm.ID))
 	c.duty = src.drainCause()
 	return s, c
@@ -166,15 +174,33 @@ func (s *source) contentionAt() time.Duration {
 // isShortSoon says whether the host lacks something now or within the near forecast.
 func (s *source) isShortSoon() bool { return s.host.Lack(risk.Present)+s.host.Lack(risk.Near) > 0 }
 
-// leastGain is what any move from this host must gain.
-func (s *source) leastGain() CoreSeconds {
-	horizon := min(time.Hour, s.h.forecastHorizon(s.loads.grid))
-	return max(s.p.Price(), s.wishes.minGain, CoreSeconds(s.wishes.minGainShare*s.host.Limits[risk.CPU]*horizon.Seconds()))
+// isShortLater says whether the host lacks something in a step of the far forecast.
+func (s *source) isShortLater() bool {
+	for step := range risk.FarSteps {
+		if s.host.Share(risk.FirstFar+step, &risk.Demand{}) > 1 {
+			return true
+		}
+	}
+	return false
 }
 
-// requiredGain is what a move of that cost must gain.
-func (s *source) requiredGain(cost CoreSeconds) CoreSeconds {
-	return s.p.requiredGain(cost, s.leastGain())
+// leastGainPrices times the price of a migration is the least gain against contention that nothing forecasts: smaller
+// gains seldom come true. A host with fewer cores needs one price for each.
+const leastGainPrices = 10
+
+// leastGain is what a migration from this host must gain for a cause. An operator's settings replace the default.
+func (s *source) leastGain(cause Cause) CoreSeconds {
+	cores, horizon := s.host.Limits[risk.CPU], min(time.Hour, s.h.forecastHorizon(s.loads.grid))
+	least := max(s.p.Price(), s.wishes.minGain, CoreSeconds(s.wishes.minGainShare*cores*horizon.Seconds()))
+	if cause != CauseContention || s.wishes.hasLeastGain || s.expectsShortage {
+		return least
+	}
+	return max(least, s.p.Price()*CoreSeconds(min(leastGainPrices, cores)))
+}
+
+// requiredGain is what the migration of an evaluation must gain at a cost.
+func (s *source) requiredGain(e *Evaluation, cost CoreSeconds) CoreSeconds {
+	return s.p.requiredGain(cost, s.leastGain(e.causeOfGain()))
 }
 
 // destination is an offer with the risk of its host.
@@ -193,6 +219,7 @@ func (s *source) newDestination(o *Offer) *destination {
 	}
 	if d.whyInvalid == "" {
 		d.host = o.riskHost(s.now)
+		d.host.Payback = s.host.Payback // it is not patient, so the overload that an arrival causes now counts in full
 		d.total = d.host.Risk()
 	}
 	return d
@@ -234,15 +261,17 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 // requireGain refuses a move that is not worth its cost. Contention comes first: evenness counts only
 // for a move that is not worth it otherwise, and never against one that is.
 func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
-	need, whyNotBalancing := s.requiredGain(e.Cost.Total), ""
-	if c.balanceGain > 0 && e.Gain <= need {
+	whyNotBalancing := ""
+	if c.balanceGain > 0 && e.Gain <= s.requiredGain(e, e.Cost.Total) {
 		whyNotBalancing = s.addBalanceGain(e, c, dst)
 	}
-	switch {
+	switch need := s.requiredGain(e, e.Cost.Total); {
 	case whyNotBalancing != "":
 		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no migration for load balancing: %s", whyNotBalancing))
 	case !(e.Gain > need): // the negation refuses a NaN too
 		e.Refusals = append(e.Refusals, s.refuseForGain(e, c, need))
+	case dst != nil:
+		e.Refusals = append(e.Refusals, s.refuseBusyDestination(c, dst)...)
 	}
 }
 
@@ -299,7 +328,7 @@ func (s *source) needOf(c *candidate, vm *VM) Need {
 	}
 	n, i := s.nearNeedOf(c, vm), s.h.indexOfVM(vm.ID)
 	n.Far, n.Tentative = s.h.farDemandOf(i), true
-	n.Profile = &Profile{at: s.now, demand: s.demands[i]}
+	n.Profile = &Profile{at: s.now, demand: s.demands[i], payback: s.host.Payback}
 	return n
 }
 

@@ -20,7 +20,7 @@
 // named after the stages of a round:
 //
 //	input_*       the host, its VMs and the policy
-//	risk_*        demand as scenarios and as quantiles, and the prices of hosts
+//	risk_*        demand as scenarios and as quantiles, the payback period, and the prices of hosts
 //	candidates_*  which VMs should leave, and for what cause; the hard rules of a VM
 //	offer_*       what a destination answers; the hard rules of a destination and of its digest
 //	choice_*      the gain and the cost of each migration, and the best one; a new cost term goes here

@@ -52,9 +52,13 @@ func (f *DecidingFactor) setComparison(value, threshold float64, unit string) {
 }
 
 // setGain notes that a gain decided, compared with what its cost requires.
-func (f *DecidingFactor) setGain(gain, cost CoreSeconds, d *Decision, p *Policy) {
+func (f *DecidingFactor) setGain(gain, cost CoreSeconds, cause Cause, d *Decision, p *Policy) {
+	least := d.Inputs.MinGain
+	if cause != CauseContention && !p.wishes().hasLeastGain {
+		least = min(least, p.Price())
+	}
 	f.By = DecidedByGain
-	f.setComparison(float64(gain), float64(p.requiredGain(cost, d.Inputs.MinGain)), "core-seconds")
+	f.setComparison(float64(gain), float64(p.requiredGain(cost, least)), "core-seconds")
 }
 
 // describeRatio says how far the value was from the threshold, as in "2.1 times
@@ -133,8 +137,8 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 		f.setLargestCost(&e.Cost)
 	}
 	switch {
-	case e != nil && (d.Action == ActionMove || d.Action == ActionPlan || d.Action == ActionAdvise || d.Action == ActionApprove):
-		f.setGain(e.Gain, e.Cost.Total, d, p)
+	case e != nil && (d.Action == ActionMove || d.Action == ActionAdvise || d.Action == ActionApprove):
+		f.setGain(e.Gain, e.Cost.Total, e.causeOfGain(), d, p)
 		f.Otherwise = fmt.Sprintf("%s would have stayed if the gain had been %s", label, f.describeRatio())
 		if e.EvenGain > 0 {
 			f.By, f.Otherwise = DecidedByEvenness, label+` would have stayed if the hosts were better balanced, or with planner.strategy = "relieve"`
@@ -144,7 +148,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 			f.Otherwise = fmt.Sprintf("%s would have moved in mode auto, and stayed if the gain had been %s", label, f.describeRatio())
 		}
 	case len(refusals) > 0 && hasKind(refusals, RefuseGain) && e != nil:
-		f.setGain(e.Gain, e.Cost.Total, d, p)
+		f.setGain(e.Gain, e.Cost.Total, e.causeOfGain(), d, p)
 		f.Otherwise = fmt.Sprintf("%s would have moved if the gain had been %s", label, f.describeRatio())
 	case len(refusals) > 0:
 		f.By = string(refusals[0].Kind)
@@ -157,7 +161,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 // setFromRefusals explains why a VM that should leave found no destination.
 func (f *DecidingFactor) setFromRefusals(d *Decision, p *Policy, label string) {
 	if near := nearestMiss(d.Refused, p); near != nil {
-		f.setGain(near.Gain, near.Cost, d, p)
+		f.setGain(near.Gain, near.Cost, d.MigrationCause(), d, p)
 		f.Otherwise = fmt.Sprintf("%s would have moved to %s if the gain had been %s", label, cmp.Or(near.Name, string(near.Host)), f.describeRatio())
 		return
 	}
@@ -306,6 +310,9 @@ func (d *Decision) describeHost() string {
 	if in.WindowRounds == 0 { // else an older agent made the record, and knew no risk
 		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)
 	}
+	if in.Payback > 0 {
+		line += fmt.Sprintf(", over a payback period of %.1f h, because copies are slow and load recurs", in.Payback.Hours())
+	}
 	return line + prefixed(". Some rules are broken: ", strings.Join(in.BrokenRules, "; ")) +
 		prefixed(". Some VMs compete for CPUs: ", strings.Join(in.CrowdedCPUs, "; ")) +
 		prefixed(". The demand of some VMs is assumed: ", strings.Join(in.Assumed, ", ")) + "."
@@ -360,10 +367,12 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 		return cmp.Or(c.Name, string(c.VM)) + " is not migrated for load balancing now: " + c.NotBalanced
 	case hasKind(c.Refusals, RefuseGain):
 		f := DecidingFactor{}
-		f.setGain(e.Gain, e.Cost.Total, &d, &p)
+		f.setGain(e.Gain, e.Cost.Total, e.causeOfGain(), &d, &p)
 		return text + "; it would have been worth it if the gain had been " + f.describeRatio()
 	case len(c.Refusals) > 0:
 		return text + "; it cannot leave: " + c.Refusals[0].Text
+	case d.VM == "":
+		return text + ", before the risk at a destination is counted; no host was found at which enough of that gain remains"
 	}
 	return text + "; " + d.vmLabel() + " was the better choice"
 }

@@ -18,7 +18,7 @@ type Action string
 // The actions.
 const (
 	ActionStay    Action = "stay"          // no VM has to move
-	ActionPlan    Action = "plan"          // a VM is to move later
+	ActionPlan    Action = "plan"          // a VM is to move later; only in the records of older agents
 	ActionMove    Action = "move"          // probe Candidates, and move the VM if one accepts
 	ActionAdvise  Action = "advise"        // the same, but the mode is advise
 	ActionApprove Action = "wait-approval" // the same, but an operator must approve it
@@ -65,6 +65,8 @@ type Inputs struct {
 	NonCPULoss float64 `json:"non_cpu_loss,omitempty"`
 	// Risk is the contention that is expected over all scenarios if no VM moves.
 	Risk CoreSeconds `json:"risk_core_s"`
+	// Payback is for how long the history counts in Risk in addition, because copies are slow and load recurs.
+	Payback time.Duration `json:"payback_ns,omitempty"`
 	// MemoryShare is the share of its usable memory that is allocated.
 	MemoryShare float64 `json:"memory_share,omitempty"`
 	// The counts of rounds are 0, except in the records of older agents.
@@ -75,7 +77,7 @@ type Inputs struct {
 	// the part of it that is for memory, disk or network.
 	Contention       CoreSeconds `json:"contention_core_s"`
 	NonCPUContention CoreSeconds `json:"non_cpu_contention_core_s,omitempty"`
-	// MinGain is the least gain that is worth a move from this host.
+	// MinGain is the least gain that is worth a migration from this host against contention.
 	MinGain  CoreSeconds `json:"min_gain_core_s"`
 	VMs      int         `json:"vms"`
 	Leases   int         `json:"leases"`
@@ -132,6 +134,8 @@ type Decision struct {
 	Cause Cause `json:"cause,omitempty"`
 	// Foreseen says that the gain is for the next day, and not for the next minutes.
 	Foreseen bool `json:"foreseen,omitempty"`
+	// PeakEndsAt is when the host's present overload should end, if its history knows that peak and it may sit it out.
+	PeakEndsAt time.Time `json:"peak_ends_at,omitzero"`
 
 	// VM is the one that should leave. Need is to be sent to the Candidates, after
 	// Delay. A VM without candidates is stuck.
@@ -178,6 +182,11 @@ type Decision struct {
 	LargestConsumer  string `json:"largest_consumer,omitempty"`
 }
 
+// SitsOutPeak reports whether an overloaded host keeps its VMs until PeakEndsAt.
+func (d *Decision) SitsOutPeak() bool {
+	return d.Action == ActionStay && !d.PeakEndsAt.IsZero() && !d.Drain && d.Inputs.Outgoing == 0
+}
+
 func (d *Decision) vmLabel() string { return cmp.Or(d.VMName, string(d.VM)) }
 
 func (d *Decision) setAction(a Action, format string, args ...any) {
@@ -202,8 +211,6 @@ func (d Decision) withAnswers(e *Evaluation, refused []RefusedDestination, p *Po
 		chosen.ContentionAt = d.ContentionAt
 		d.To, d.Evaluation = e.To, &chosen
 		d.Counterfactual, d.CounterfactualContention = describeStaying(&d, e)
-	case d.Action == ActionPlan:
-		d.Reason += "; no probed host has capacity for it yet"
 	default:
 		d.setAction(ActionStuck, "%s should leave, but no probed host can take it", d.vmLabel())
 		d.PredictedContentionDrop = 0

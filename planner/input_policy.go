@@ -43,7 +43,7 @@ type Policy struct {
 	// The limits of this block bind only if they are listed in Binding, or differ from those of DefaultPolicy.
 	Binding []Limit `json:"binding,omitempty"`
 	// High is the pressure above which VMs may leave, and Low the load up to which a destination
-	// may be filled. A drain always fills destinations up to High, and a plan waits only below it.
+	// may be filled. A drain always fills destinations up to High.
 	High float64 `json:"high"`
 	Low  float64 `json:"low"`
 	// A move must gain GainFactor times its cost, MinGain, and MinGainShare of what the source's
@@ -263,6 +263,8 @@ type wishes struct {
 	high, low, gainFactor, minGainShare float64
 	minGain                             CoreSeconds
 	cooldown, returnAfter, jitter       time.Duration
+	// hasLeastGain is true if minGain or minGainShare is set, even to 0.
+	hasLeastGain bool
 }
 
 var defaultPolicy = DefaultPolicy()
@@ -279,6 +281,8 @@ func (p *Policy) wishes() wishes {
 		cooldown:     ifBinding(p, LimitCooldown, p.Cooldown, d.Cooldown),
 		returnAfter:  ifBinding(p, LimitReturnAfter, p.ReturnAfter, d.ReturnAfter),
 		jitter:       ifBinding(p, LimitMaxJitter, p.MaxJitter, d.MaxJitter),
+		hasLeastGain: p.MinGain != d.MinGain || slices.Contains(p.Binding, LimitMinGain) ||
+			p.MinGainShare != d.MinGainShare || slices.Contains(p.Binding, LimitMinGainShare),
 	}
 }
 
@@ -341,14 +345,4 @@ func (p *Policy) quietUntil(now time.Time) (until time.Time, quiet bool) {
 		}
 	}
 	return until, quiet
-}
-
-// hasQuietWithin says whether any minute of some time is a quiet one. A day tells enough.
-func (p *Policy) hasQuietWithin(from time.Time, lasts time.Duration) bool {
-	for after := time.Duration(0); len(p.Quiet) > 0 && after <= min(lasts, 24*time.Hour); after += time.Minute {
-		if _, quiet := p.quietUntil(from.Add(after)); quiet {
-			return true
-		}
-	}
-	return false
 }

@@ -161,6 +161,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	host := h.wholeRiskHost(now)
 	o.Profile = &Profile{at: now, demand: host.Demand}
 	if !noGain && len(o.Refusals) == 0 {
+		host.Payback = need.Profile.payback // with its own, a quiet host would refuse to relieve an overloaded one
 		o.Refusals = riskRefusals(&host, &need, now)
 	}
 	return o

@@ -12,7 +12,7 @@ import (
 // NewProfile returns the profile of a demand in the scenarios that hold at a time.
 func NewProfile(at time.Time, d risk.Demand) *Profile { return &Profile{at: at, demand: d} }
 
-// Scenarios returns the host's limits with the demand of its leases, incoming VMs and held room,
+// Scenarios returns the host's limits and payback period with the demand of its leases, incoming VMs and held room,
 // and the demand of each of its VMs. That of a VM which still arrives is nil. Call it on the
 // result of WithAssumedDemand.
 func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) {
@@ -22,7 +22,11 @@ func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) 
 			vms[i] = new(h.VMs[i].localScenarios(h.VMs[i].scenarios(now, 0)))
 		}
 	}
-	return h.riskHost(now, func(int) *risk.Demand { return nil }), vms
+	pending = h.riskHost(now, func(int) *risk.Demand { return nil })
+	if h.hasSlowCopies() {
+		pending.Payback = h.findPayback(new(h.sumVMs(func(i int) *risk.Demand { return vms[i] }).Demand))
+	}
+	return pending, vms
 }
 
 // FreeMemory returns the memory in pages of that size which may still be allocated; 0 stands for

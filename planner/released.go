@@ -37,18 +37,8 @@ func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
 }
 
 // noteReleasedConclusion is NoteConclusion for a result of Decision.Conclude. It notes the refusals of the probed
-// hosts if none of them can take the VM. Of a planned move it notes the destination: who has no room yet may
-// have some when the move starts.
+// hosts if none of them can take the VM.
 func (s State) noteReleasedConclusion(now time.Time, c Conclusion, p Policy) State {
-	if c.Decision.Action == ActionPlan {
-		s.Plans = slices.Clone(s.Plans)
-		for i := range s.Plans {
-			if s.Plans[i].VM == c.Decision.VM {
-				s.Plans[i].To = c.Decision.To
-			}
-		}
-		return s
-	}
 	if c.Decision.To != "" {
 		return s
 	}
@@ -72,4 +62,22 @@ func (d *Decision) MigrationCause() Cause {
 		return e.causeOfGain()
 	}
 	return CauseContention
+}
+
+// PlannedMove is a migration that a host of release 120bf4de or earlier has scheduled.
+type PlannedMove struct {
+	VM   VMID   `json:"vm"`
+	Name string `json:"name"`
+	// To accepted the VM when it was asked; empty: no host did, or none was asked yet.
+	// Another host can be chosen when the move starts.
+	To      HostID    `json:"to,omitempty"`
+	StartAt time.Time `json:"start_at"`
+	// ContentionAt is when the contention would begin that the move avoids, and
+	// Probability that of demand exceeding capacity.
+	ContentionAt time.Time     `json:"contention_at"`
+	Resource     string        `json:"resource,omitempty"`
+	Probability  float64       `json:"probability"`
+	Gain         CoreSeconds   `json:"gain_core_s"`
+	Cost         CoreSeconds   `json:"cost_core_s"`
+	CopyTime     time.Duration `json:"copy_time_ns"`
 }

@@ -55,13 +55,24 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 		d[r].Ahead = seen.scenariosAhead(near, day)
 		if f := vm.forecastOf(risk.Resource(r)); f.Rise > 0 && seen.Now.Known && !seen.Now.Burst {
 			rise := min(f.Rise, near.Peak[levels-1]-seen.Now.Demand)
-			risen := vm.extendRise(risk.Resource(r), seen.Now.Demand, rise, f, lookahead)
+			risen := seen.Now.Demand + rise
+			if risk.Resource(r) != risk.CPU || seen.hasRisenBefore(rise) {
+				risen = vm.extendRise(risk.Resource(r), seen.Now.Demand, rise, f, lookahead)
+			}
 			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(risen))
 		}
 		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
 		d[r].BurstVariance = toVariance(seen.BurstVariance)
 	}
 	return d
+}
+
+// hasRisenBefore reports whether the last step of the history already shows a rise, if there is a history. Most rises
+// of CPU demand end within minutes, so only such a one is steady.
+func (o *Observed) hasRisenBefore(rise float64) bool {
+	const leastShare = 0.5 // of the rise within the near forecast
+	n := len(o.Past)
+	return n < leastHistory || float64(o.Past[n-1]-o.Past[n-2]) >= leastShare*rise
 }
 
 // scenariosAhead returns risk.Series.Ahead. Without a far forecast the present goes on. Of the near
@@ -131,6 +142,8 @@ func countUnknownSteps(now, until time.Time) int {
 type Profile struct {
 	at     time.Time
 	demand risk.Demand
+	// payback is the period over which the sender weighs migrations.
+	payback time.Duration
 }
 
 // ReceivedAt returns a profile that another host has just made, with the time of this host's clock: the
@@ -139,7 +152,7 @@ func (p *Profile) ReceivedAt(now time.Time) *Profile {
 	if p == nil {
 		return nil
 	}
-	return &Profile{at: now, demand: p.demand}
+	return &Profile{at: now, demand: p.demand, payback: p.payback}
 }
 
 // demandAt returns the scenarios that hold now.
@@ -234,6 +247,8 @@ type profileWire struct {
 	At time.Time `json:"at"`
 	// Series are in the order cpu, memory, disk, network.
 	Series [risk.Resources]seriesWire `json:"series"`
+	// An older agent neither sends nor reads Payback.
+	Payback time.Duration `json:"payback_ns,omitempty"`
 }
 
 // seriesWire has Series.Ahead and then Series.Past. Each value has two bytes, big-endian, and
@@ -247,7 +262,7 @@ type seriesWire struct {
 
 // MarshalJSON writes the profile in a compact form.
 func (p *Profile) MarshalJSON() ([]byte, error) {
-	out := profileWire{At: p.at}
+	out := profileWire{At: p.at, Payback: p.payback}
 	for r, s := range p.demand {
 		if len(s.Ahead) == 0 {
 			continue
@@ -268,7 +283,7 @@ func (p *Profile) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return fmt.Errorf("profile: %w", err)
 	}
-	*p = Profile{at: in.At}
+	*p = Profile{at: in.At, payback: min(risk.MaxPayback, max(0, in.Payback))}
 	for r, w := range in.Series {
 		n := len(w.Values) / 2
 		if n == 0 {

@@ -34,6 +34,8 @@ type Round struct {
 	stay       Decision    // what remains if none of them leaves
 
 	completePeers func() // nil unless the round is lean
+	// confirmsOverload is true while the host waits to see whether an unexplained overload lasts.
+	confirmsOverload bool
 	// isAttended is true if an operator chooses the moment: see round_attended.go. onlyTo is the destination that is under review.
 	isAttended bool
 	onlyTo     HostID
@@ -74,6 +76,7 @@ func newRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand
 	r.State = r.State.NoteSwap(now, r.h, p)
 	r.dropObsoleteAdvice()
 	r.noteDrain()
+	r.watchOverload()
 	r.recordInputs()
 	return r
 }
@@ -102,17 +105,17 @@ func (r *Round) decide() {
 	// Then whether anything could be worth a move. No move gains more than the risk.
 	r.recordCounterfactual()
 	if why := r.whyNoGain(); why != "" && !r.hasDuties() {
-		d.Action, d.Reason = ActionStay, why+prefixed("; ", r.describeFullness())
-		r.State.Plans, r.State.Rest = nil, nil
+		d.Action, d.Reason = ActionStay, cmp.Or(r.describePatience(), why+prefixed("; ", r.describeFullness()))
+		r.State.Rest = nil
 		r.State.AskedForRoom = ""
 		return
 	}
-	// A search that found nothing, or a move for later, stands until something changes.
+	// A search that found nothing, or advice, stands until something changes.
 	if rest := r.State.Rest; rest != nil && !r.h.followsPlan() && rest.holdsIn(r) {
 		rest.repeatIn(d)
 		return
 	}
-	r.State.Plans, r.State.Rest = nil, nil
+	r.State.Rest = nil
 	all := r.rankCandidates()
 	mayLeave := func(c candidate) bool { return len(c.Refusals) == 0 }
 	if r.completePeers != nil && slices.ContainsFunc(all, mayLeave) {
@@ -176,12 +179,14 @@ func (r *Round) recordInputs() {
 	r.Decision = Decision{
 		ID: r.formatText("%s-%d", h.ID, r.now.UnixNano()), At: r.now, Host: h.ID, Name: h.Name,
 		Action: ActionStay, Mode: p.Mode, Drain: h.Draining, ContentionAt: r.contentionAt(), Resource: r.outlook.Resource,
+		PeakEndsAt: r.peakEndsAt,
 	}
 	in := &r.Decision.Inputs
 	*in = Inputs{
 		Capacity: finiteCapacity(h.Capacity), Usable: finiteCapacity(h.usableCapacity()),
 		VMs: len(h.VMs), Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
-		Missing: h.missingData(), MinGain: r.leastGain(), Risk: CoreSeconds(r.total.Total), MemoryShare: r.use.MemoryShare(),
+		Missing: h.missingData(), MinGain: r.leastGain(CauseContention), Risk: CoreSeconds(r.total.Total), MemoryShare: r.use.MemoryShare(),
+		Payback:     r.host.Payback,
 		Assumed:     lists.First(h.listAssumed(), p.MaxConsidered),
 		CrowdedCPUs: lists.First(h.listCrowdedCPUs(p), p.MaxConsidered),
 		BrokenRules: lists.First(r.listBrokenRules(), p.MaxConsidered),
@@ -262,7 +267,7 @@ func (r *Round) proposeBest(all []candidate) {
 	if r.wishes.jitter > 0 {
 		d.Delay = time.Duration(r.rng.Int64N(int64(r.wishes.jitter)))
 	}
-	r.State.Plans = r.propose(d, &r.candidates[0], &r.candidates[0].Evaluation)
+	r.propose(d, &r.candidates[0], &r.candidates[0].Evaluation)
 }
 
 // recordStaying sets the action and the reason for the case that no VM leaves. The host is stuck
@@ -294,9 +299,11 @@ func (r *Round) recordStaying(all []candidate) {
 		d.setAction(ActionStuck, "%s, but no other host can take it", r.describeDuty(best))
 	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Lack(risk.Present) == 0):
 		d.setAction(ActionStay, "%s", r.describeFullness())
+	case r.describePatience() != "" && (!blocked || hasKind(best.Refusals, RefuseGain)):
+		d.setAction(ActionStay, "%s", r.describePatience())
 	case hasKind(best.Refusals, RefuseGain):
 		d.setAction(ActionStay, "no migration is worth its cost: the best VM, %s, would gain %.2f core-seconds and needs %.2f",
-			name, e.Gain, r.requiredGain(e.Cost.Total))
+			name, e.Gain, r.requiredGain(e, e.Cost.Total))
 	case !r.isShortSoon():
 		d.setAction(ActionStay, "no contention is imminent, "+
 			"and no migration was found that lowers the risk of %.2f core-seconds by more than it costs", d.Inputs.Risk)
@@ -310,8 +317,8 @@ func (r *Round) recordStaying(all []candidate) {
 	}
 }
 
-// propose makes d the decision to move a candidate, now or later. It returns the planned moves.
-func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) []PlannedMove {
+// propose makes d the decision to move a candidate.
+func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) {
 	need := r.needOf(c, c.vms[0])
 	d.VM, d.VMName, d.Need = c.VM, c.Name, &need
 	d.Cause = cmp.Or(c.duty, e.causeOfGain())
@@ -319,9 +326,8 @@ func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) []PlannedMove 
 	d.Counterfactual, d.CounterfactualContention = describeStaying(d, e)
 	d.PredictedContentionDrop = predictDrop(r.loads, c.vms[0], e.Cost.CopyTime)
 	r.applyMode(d, c, e)
-	plans := r.planAhead(d, c, e)
+	r.recordForeseen(d, c, e)
 	need.Tentative = d.Action != ActionMove
-	return plans
 }
 
 // recordRelief notes the resource for which a candidate leaves. Another one may have the higher forecast.

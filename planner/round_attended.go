@@ -8,8 +8,8 @@ import (
 )
 
 // Attended has the inputs of a round for which an operator gives permission and chooses the moment. Such a round
-// weighs migrations as mode auto does. But it does not wait for an imbalance to last, for a fuller host, for a calm
-// VM or for foreseen contention to come near.
+// weighs migrations as mode auto does. But it does not wait for an imbalance or an overload to last, for a fuller
+// host or for a calm VM.
 type Attended struct {
 	Now    time.Time
 	Host   Host
@@ -28,6 +28,7 @@ func (a *Attended) newRound(rng *rand.Rand) *Round {
 	}
 	state := a.State
 	state.Rest = nil
+	state.UnexplainedSince, state.UnexplainedAt = a.Now.Add(-confirmTime), a.Now
 	r := newRound(a.Now, a.Host, peers, state, a.Policy, rng, nil)
 	r.isAttended = true
 	r.CheckFailover = a.CheckFailover

@@ -43,8 +43,7 @@ type State struct {
 
 	Backoffs []Backoff `json:"backoffs,omitempty"`
 	Answers  []Answer  `json:"answers,omitempty"`
-	// Plans are the moves that this host will start later, the next one first. PlannedAt
-	// is when they were made.
+	// Plans and PlannedAt stay empty: a migration starts as soon as it is worth its cost.
 	Plans     []PlannedMove `json:"plans,omitempty"`
 	PlannedAt time.Time     `json:"planned_at,omitzero"`
 	Followers []Follower    `json:"followers,omitempty"`
@@ -60,6 +59,10 @@ type State struct {
 	IsDrained        bool      `json:"is_drained,omitempty"`
 	IsForced         bool      `json:"is_forced,omitempty"`
 	DrainRequestedAt time.Time `json:"drain_requested_at,omitzero"`
+	// UnexplainedSince and UnexplainedAt are the first and the latest round of an overload that the history does not
+	// explain, on a host with a payback period; zero: there is none.
+	UnexplainedSince time.Time `json:"unexplained_since,omitzero"`
+	UnexplainedAt    time.Time `json:"unexplained_at,omitzero"`
 	// Swap is nil unless one is under way.
 	Swap *Swap `json:"swap,omitempty"`
 	// AdvisedVM and AdvisedHost are the migration that was last proposed to the operator.
@@ -70,7 +73,6 @@ type State struct {
 // lessons is what Round.Finish has learned for the next rounds.
 type lessons struct {
 	backoffs         []Backoff
-	plans            []PlannedMove
 	followers        []Follower
 	rest             *Rest
 	askedForCapacity HostID
@@ -80,7 +82,7 @@ type lessons struct {
 
 // NoteStarted notes that a migration has begun. All is weighed again after it.
 func (s State) NoteStarted() State {
-	s.Rest, s.PlannedAt = nil, time.Time{}
+	s.Rest = nil
 	s.AskedForRoom = ""
 	s.Unprobed = nil
 	return s
@@ -136,7 +138,7 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 	return s
 }
 
-// NoteConclusion keeps what Round.Finish has learned: refusals, plans, followers and when to search again.
+// NoteConclusion keeps what Round.Finish has learned: refusals, followers and when to search again.
 func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 	l := c.lessons
 	if l == nil {
@@ -149,7 +151,7 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 		s.Swap = cmp.Or(l.swap, s.Swap)
 	}
 	s.noteAdvice(&c.Decision)
-	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForCapacity
+	s.Rest, s.AskedForRoom = l.rest, l.askedForCapacity
 	s.Unprobed = l.unprobed
 	return s
 }

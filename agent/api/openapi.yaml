@@ -4375,7 +4375,7 @@ components:
         vm_count:
           type: integer
         planned:
-          description: planned are moves that start later. waiting are decisions that wait for an operator.
+          description: planned is empty, except from agents up to release 120bf4de. waiting are decisions that wait for an operator.
           items:
             $ref: '#/components/schemas/PlannedMove'
           type: array
@@ -4675,7 +4675,7 @@ components:
           format: date-time
           type: string
         planned:
-          description: planned are the moves that start later, the next one first.
+          description: planned is empty, except from agents up to release 120bf4de, which scheduled migrations.
           items:
             $ref: '#/components/schemas/PlannedMove'
           type: array

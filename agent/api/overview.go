@@ -91,7 +91,7 @@ type Overview struct {
 	// VMs has the VMs with the greatest demand; VMCount is how many there are.
 	VMs     []OverviewVM `json:"vms"`
 	VMCount int          `json:"vm_count"`
-	// Planned are moves that start later. Waiting are decisions that wait for an operator.
+	// Planned is empty, except from agents up to release 120bf4de. Waiting are decisions that wait for an operator.
 	Planned []PlannedMove `json:"planned"`
 	Waiting []Decision    `json:"waiting"` // decisions that wait for an operator
 	// Decision is that of the latest planning round; null: there was none.

@@ -107,11 +107,10 @@ func (l *Decisions) Add(d planner.Decision) (isNew bool) {
 	return true
 }
 
-// hasSameResult reports whether b only repeats a. A migration never does. The destination
-// of a planned move may change from round to round.
+// hasSameResult reports whether b only repeats a. A migration never does.
 func hasSameResult(a, b *planner.Decision) bool {
-	return a.Action == b.Action && a.VM == b.VM && (a.To == b.To || a.Action == planner.ActionPlan) && a.Action != planner.ActionMove &&
-		(len(a.Inputs.Missing) == 0) == (len(b.Inputs.Missing) == 0)
+	return a.Action == b.Action && a.VM == b.VM && a.To == b.To && a.Action != planner.ActionMove &&
+		(len(a.Inputs.Missing) == 0) == (len(b.Inputs.Missing) == 0) && a.SitsOutPeak() == b.SitsOutPeak()
 }
 
 // save writes a decision to the store. The caller holds l.mu.
@@ -226,7 +225,7 @@ func (l *Decisions) FindAnswerable(vm string) (Decision, bool) {
 	defer l.mu.Unlock()
 	for i := len(l.list) - 1; i >= 0; i-- {
 		d := &l.list[i].Decision
-		isAnswerable := d.Action == planner.ActionApprove || d.Action == planner.ActionPlan || d.Action == planner.ActionAdvise
+		isAnswerable := d.Action == planner.ActionApprove || d.Action == planner.ActionAdvise
 		if (d.VMName == vm || string(d.VM) == vm) && isAnswerable {
 			return l.list[i], true
 		}

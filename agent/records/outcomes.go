@@ -121,5 +121,5 @@ func IsMeasurable(d *planner.Decision) bool {
 	case planner.ActionFrozen, planner.ActionPlan: // a planned move has an outcome once it was made
 		return false
 	}
-	return d.Inputs.Forecast.Ready && d.Inputs.VMs > 0 && d.Inputs.Outgoing == 0
+	return d.Inputs.Forecast.Ready && d.Inputs.VMs > 0 && d.Inputs.Outgoing == 0 && !d.SitsOutPeak() // that contention is accepted, not missed
 }

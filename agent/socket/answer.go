@@ -25,7 +25,7 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 	}
 	if !ok {
 		if vm, err := s.findVM(id); err == nil {
-			return api.AnswerReply{}, fmt.Errorf("advice or planned migration for %s: %w; `headroom migrate` migrates a VM without one",
+			return api.AnswerReply{}, fmt.Errorf("advice or approval request for %s: %w; `headroom migrate` migrates a VM without one",
 				vm.Domain.Name, api.ErrNotFound)
 		}
 		var err error
@@ -35,13 +35,6 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 	}
 	d, now := &r.Decision, time.Now()
 	out := api.AnswerReply{Decision: records.ShortID(d.ID), VM: string(d.VM), VMName: d.VMName, Approved: approve}
-	if d.Action == planner.ActionPlan && (!approve || d.Mode == planner.ModeApprove) {
-		hold := max(0, d.ContentionAt)
-		if !approve { // until after the contention, otherwise the next round plans the same move
-			hold += s.opts.Config().Planner.RejectionHolds.Duration
-		}
-		return s.saveAnswer(r, out, d.At.Add(hold))
-	}
 	if d.Action != planner.ActionApprove && d.Action != planner.ActionAdvise {
 		return out, fmt.Errorf("decision %s: %w: it does not wait for an answer, its action is %q", out.Decision, api.ErrConflict, d.Action)
 	}
@@ -55,6 +48,8 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 	valid := s.opts.Config().Planner.RejectionHolds.Duration
 	if approve {
 		valid = s.opts.Config().Planner.ApprovalExpires.Duration
+	} else if d.Foreseen { // until after the contention, or the host would ask again and again
+		valid += max(0, d.ContentionAt)
 	}
 	return s.saveAnswer(r, out, now.Add(valid))
 }

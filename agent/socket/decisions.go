@@ -59,7 +59,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 		out.Reason += summarizeRefusals(d)
 	}
 	if d.ContentionAt >= 0 {
-		at := d.At.Add(d.ContentionAt).UTC()
+		at := r.LastAt.Add(d.ContentionAt).UTC() // a repeated decision has the figures of its last round
 		out.ContentionAt, out.Resource = &at, d.Resource
 	}
 	if e := d.Evaluation; e != nil {
@@ -158,27 +158,9 @@ func (s *Source) Plan(ctx context.Context) (api.Plan, error) {
 	if s.opts.Advisor != nil {
 		c = s.opts.Advisor.FollowPlan(ctx, round, c)
 	}
-	d, state := c.Decision, round.State.NoteConclusion(now, c, p)
-	return api.Plan{At: now.UTC(), Planned: s.newPlannedMigrations(state.Plans, now), Text: d.Explain(s.hostName), Learned: s.newLearned(v.Host.Learned),
+	d := c.Decision
+	return api.Plan{At: now.UTC(), Planned: []api.PlannedMove{}, Text: d.Explain(s.hostName), Learned: s.newLearned(v.Host.Learned),
 		Decision: s.newFullDecision(&records.Decision{Decision: d, LastAt: d.At})}, ctx.Err()
-}
-
-// newPlannedMigrations returns the planned moves that are not due yet.
-func (s *Source) newPlannedMigrations(plans []planner.PlannedMove, now time.Time) []api.PlannedMove {
-	out := []api.PlannedMove{}
-	for _, m := range plans {
-		if !m.StartAt.After(now) {
-			continue
-		}
-		p := api.PlannedMove{VM: string(m.VM), VMName: m.Name, StartAt: m.StartAt.UTC(),
-			ContentionAt: m.ContentionAt.UTC(), Resource: m.Resource, Probability: m.Probability,
-			GainCS: float64(m.Gain), CostCS: float64(m.Cost), CopySeconds: m.CopyTime.Seconds()}
-		if m.To != "" {
-			p.To = s.hostName(m.To)
-		}
-		out = append(out, p)
-	}
-	return out
 }
 
 // findPlannerVM returns a VM of this host by name or UUID.

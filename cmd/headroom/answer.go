@@ -23,13 +23,13 @@ type answerCmd struct {
 func (c *answerCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reject ID|VM",
-		Short: "Reject advice, or a pending or planned migration",
-		Long: `Reject advice, or a migration that waits for approval or is planned. Give the ID of a
+		Short: "Reject advice, or a pending migration",
+		Long: `Reject advice, or a migration that waits for approval. Give the ID of a
 decision, or the name of a VM for the latest decision about it. Migrations wait for approval
-when the agent runs in mode approve. "headroom plan" lists the planned ones.
+when the agent runs in mode approve.
 
 The VM stays on this host for planner.rejection_holds, unless you drain the host. That
-period starts now or, for a planned migration, at the forecast start of the contention.
+period starts now or, if contention is forecast for later, when that would start.
 Meanwhile the agent may propose to move another VM.`,
 		Example: "  headroom decisions\n  headroom reject 1789041600000000000\n  headroom reject web1",
 	}
@@ -46,8 +46,7 @@ gets the same check, and starts at once.
 
 In mode approve, the next planning round checks the migration again. It starts if it is
 still worthwhile, no rule forbids it and a host accepts the VM. That host may differ from
-the one in the decision. An unused approval expires after planner.approval_expires. For a
-planned migration, it expires at the forecast start of the contention.`
+the one in the decision. An unused approval expires after planner.approval_expires.`
 		cmd.Example = "  headroom approve --plan 3fa85f6417b2\n  headroom approve web1\n  headroom approve 1789041600000000000"
 		cmd.Flags().StringVar(&c.planID, "plan", "", "apply the plan with this `ID`, and wait for it")
 	}

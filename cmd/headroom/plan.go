@@ -30,8 +30,8 @@ host's load before and after. It starts nothing. Every host shows the same plan 
 as its steps are valid. "headroom approve --plan ID" applies it, and "headroom reject VM"
 keeps a VM out of it.
 
-Without --cluster, a dry run of the host's own planning round comes first: its reasons, and
-the migrations that it has scheduled within the next day. --json then prints only that part.`,
+Without --cluster, a dry run of the host's own planning round comes first, with its reasons.
+--json then prints only that part.`,
 		Example: "  headroom plan --cluster\n  headroom plan --json | jq .decision.considered",
 		Args:    cli.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.showPlans(cmd.Context()) },

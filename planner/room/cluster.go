@@ -18,7 +18,8 @@ type Cluster struct {
 	isExpected map[planner.VMID]bool
 	policy     planner.Policy
 	now        time.Time
-	speed      float64 // of the cores in which all CPU demand is counted
+	speed      float64       // of the cores in which all CPU demand is counted
+	payback    time.Duration // the mean of the hosts that have VMs
 	compare    Comparer
 	space      SpaceLookup
 }
@@ -31,9 +32,21 @@ func NewCluster(reports []*Sheet, coreSpeed float64, p planner.Policy, now time.
 		hosts = append(hosts, newHost(s, coreSpeed, now))
 	}
 	slices.SortFunc(hosts, compareNames)
-	c := &Cluster{policy: p, now: now, speed: coreSpeed}
+	c := &Cluster{policy: p, now: now, speed: coreSpeed, payback: averagePayback(reports)}
 	c.setHosts(hosts)
 	return c
+}
+
+// averagePayback returns one period for all hosts, because only then can their risks be compared.
+func averagePayback(reports []*Sheet) time.Duration {
+	var sum, count time.Duration
+	for _, s := range reports {
+		if len(s.VMs) > 0 {
+			sum += min(risk.MaxPayback, max(0, s.Payback))
+			count++
+		}
+	}
+	return sum / max(1, count)
 }
 
 func (c *Cluster) setHosts(hosts []*host) {
@@ -180,6 +193,13 @@ func (h *host) findCompanion(n *planner.Need) string {
 
 // addedRisk returns by how much more demand raises the risk of the host.
 func (h *host) addedRisk(d *risk.Demand) float64 { return h.load.AddedReweighed(d, h.weights) }
+
+// weighArrival is addedRisk as the planners weigh a destination. With another weighing they would move the VM again.
+func (c *Cluster) weighArrival(h *host, d *risk.Demand) float64 {
+	load := h.load
+	load.Payback = c.payback
+	return load.AddedReweighed(d, h.weights)
+}
 
 // option is a host that was weighed for a VM.
 type option struct {

@@ -71,6 +71,29 @@ func TestNewVMAvoidsThePeaksOfItsLike(t *testing.T) {
 	}
 }
 
+// One host was nearly full for the last 20 minutes, and the other is every night. A planner with a payback period
+// would move a VM from the second to the first, so a new VM and a drain must go there at once.
+func TestPackingWeighsTheWeekAsThePlannersDo(t *testing.T) {
+	for lookahead, want := range map[time.Duration]string{10 * time.Second: "nightly", 20 * time.Minute: "once"} {
+		surged := newVM("surged", 1, 1)
+		copy(surged.Observed.CPU.Past[risk.HistorySteps-4:], []float32{7.5, 7.5, 7.5, 7.5})
+		hosts := []planner.Host{hostOf("once", surged), hostOf("nightly", newVM("backup", 1, 6.5)), hostOf("source", newVM("web", 2, 2))}
+		hosts[2].Capacity.Memory = 4096
+		for i := range hosts {
+			hosts[i].Lookahead = lookahead
+		}
+		c := clusterOf(hosts...)
+		_, like, _ := c.FindVM("web")
+		if got := listBest(c.Place([]planner.Need{{VCPUs: 4, Memory: 1024}}, like)); got[0] != want {
+			t.Errorf("lookahead %v: a new VM starts on %s, want %s", lookahead, got[0], want)
+		}
+		drain := c.packDrains([]DrainRequest{{Host: "id-source"}}, c.newAnswers())[0].plan
+		if got := drain.Moves[0].HostName; got != want {
+			t.Errorf("lookahead %v: a drain goes to %s, want %s", lookahead, got, want)
+		}
+	}
+}
+
 func TestPlaceKeepsRulesAndMemory(t *testing.T) {
 	closed := hostOf("c")
 	closed.Draining = true
@@ -162,9 +185,9 @@ func TestPlannerClearsReservedCapacityButNotForASlot(t *testing.T) {
 		want planner.Action
 	}{
 		{Hold{Kind: ForHost, Cores: 3, From: now, Until: end}, planner.ActionMove},
-		{Hold{Kind: ForHost, Cores: 3, From: later, Until: end}, planner.ActionPlan},
+		{Hold{Kind: ForHost, Cores: 3, From: later, Until: end}, planner.ActionMove},
 		{Hold{Kind: ForVM, Need: db, Cores: 4, From: now, Until: end}, planner.ActionMove},
-		{Hold{Kind: ForVM, Need: db, Cores: 4, From: later, Until: end}, planner.ActionPlan},
+		{Hold{Kind: ForVM, Need: db, Cores: 4, From: later, Until: end}, planner.ActionMove},
 		{Hold{Kind: ForVM, Need: db, Cores: 2.2, From: now, Until: end}, planner.ActionStay},
 		{Hold{Kind: ForHost, Cores: 3, Until: now}, planner.ActionStay},
 		{Hold{Kind: ForNewVM, Name: "new", Cores: 3, From: now, Until: end}, planner.ActionStay},

@@ -118,7 +118,7 @@ func (p *packing) weighTakers(u *unit) (options []option) {
 	for _, h := range p.listTakers(u, most) {
 		added := 0.0
 		if !p.isRoomy(u, h) {
-			added = h.withIsolatedCores(u.needs).addedRisk(&u.demand)
+			added = p.weighArrival(h.withIsolatedCores(u.needs), &u.demand)
 		}
 		o := p.addCosts(h, u.needs, added, &u.demand)
 		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findAntiAffineVM(n, u.from, h) != "" })

@@ -145,7 +145,7 @@ func (p *packing) weighHosts(u *unit, tie tie, demands []*risk.Demand) (options 
 	for i, o := range options {
 		added := 0.0
 		for _, d := range demands {
-			added += o.addedRisk(d) / float64(len(demands))
+			added += p.weighArrival(o.host, d) / float64(len(demands))
 		}
 		options[i] = p.addCosts(o.host, u.needs, added, &u.demand)
 	}

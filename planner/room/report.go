@@ -36,6 +36,8 @@ type Sheet struct {
 	// RecurringMemory and Avoided are as in planner.Host.
 	RecurringMemory planner.MiB `json:"recurring_memory_mib,omitempty"`
 	Avoided         string      `json:"avoided,omitempty"`
+	// Payback is the period over which its planner weighs migrations, beyond the ordinary scenarios.
+	Payback time.Duration `json:"payback_ns,omitempty"`
 	// Demand is that of all VMs, leases and holds together.
 	Demand *planner.Profile `json:"demand,omitempty"`
 	Holds  []Hold           `json:"holds,omitempty"`
@@ -92,7 +94,7 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
 		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
 		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
-	s.Avoided, s.RecurringMemory = h.Avoided, h.RecurringMemory
+	s.Avoided, s.RecurringMemory, s.Payback = h.Avoided, h.RecurringMemory, pending.Payback
 	if h.MemoryOvercommit > 1 {
 		unallocated, unoccupied := h.FreeOvercommittedMemory(p)
 		s.Overcommit = &Overcommit{Unallocated: unallocated, Unoccupied: unoccupied}

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	daySteps = risk.HistorySteps / 7
+	daySteps = risk.DaySteps
 	// shortShare is the share of the time for which a host may lack something, and its VMs still fit.
 	shortShare = 0.01
 )

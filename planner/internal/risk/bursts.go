@@ -19,10 +19,18 @@ func findHistorySoftness(limit float64, burstVariance float32) float64 {
 
 func newHistoryHinge(limit float64, burstVariance float32) hinge {
 	if burstVariance <= 0 || limit <= 0 {
-		return newHinge(limit)
+		return newHinge(limit, softness)
 	}
-	soft := findHistorySoftness(limit, burstVariance)
-	return hinge{start: float32((1 - soft) * limit), width: float32(2 * soft * limit)}
+	return newHinge(limit, findHistorySoftness(limit, burstVariance))
+}
+
+// newHistoryChange returns the change of a history to which sign times more is added, with its bursts.
+func newHistoryChange(limit float64, there, more *Series, sign float32) change {
+	return change{
+		before: newHistoryHinge(limit, there.BurstVariance),
+		after:  newHistoryHinge(limit, there.BurstVariance+sign*more.BurstVariance),
+		sign:   sign, weights: historyWeights,
+	}
 }
 
 // SafeShare returns the share of its limits up to which the host has no risk in any scenario, with more demand.
@@ -34,22 +42,4 @@ func (h *Host) SafeShare(more *Demand) float64 {
 		}
 	}
 	return share
-}
-
-// changeBursts returns the hinge of the past once sign times more is added to there, and how that hinge alone changes
-// the weighted contention of there.
-func changeBursts(limit float64, there, more *Series, weights []float32, sign float32) (after hinge, change float64) {
-	before := newHistoryHinge(limit, there.BurstVariance)
-	after = newHistoryHinge(limit, there.BurstVariance+sign*more.BurstVariance)
-	if after == before {
-		return after, 0
-	}
-	weights = weights[len(weights)-len(there.History):]
-	start := min(before.start, after.start)
-	for step, load := range there.History {
-		if load > start {
-			change += float64(weights[step] * (after.contention(load) - before.contention(load)))
-		}
-	}
-	return after, change
 }

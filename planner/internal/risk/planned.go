@@ -26,6 +26,7 @@ func (h *Host) AddedReweighed(d *Demand, w Reweighing) float64 {
 	if w == nil || total == 0 {
 		return total
 	}
-	historyHinge, change := changeBursts(h.Limits[CPU], &h.Demand[CPU], &d[CPU], w, 1)
-	return max(0, total+change+historyHinge.sumChanges(h.Demand[CPU].History, d[CPU].History, w, 1))
+	history := newHistoryChange(h.Limits[CPU], &h.Demand[CPU], &d[CPU], 1)
+	history.weights = w
+	return max(0, total+history.sum(h.Demand[CPU].History, d[CPU].History))
 }

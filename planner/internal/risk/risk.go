@@ -140,7 +140,18 @@ type Host struct {
 	// FullSpeed is the demand for CPU from which threads share cores; 0: they never do. Demand beyond it counts as
 	// contention, and demand beyond the limit then counts twice.
 	FullSpeed float64
+	// Payback is for how long the history of the CPU counts in addition, with all its steps alike.
+	Payback time.Duration
+	// IsPatient lowers the ordinary weights of the CPU, which favour the present, the more the longer the payback is.
+	IsPatient bool
 	Demand    Demand
+}
+
+// Emptied returns the host without any demand.
+func (h *Host) Emptied() Host {
+	empty := *h
+	empty.Demand = Demand{}
+	return empty
 }
 
 // firstLimit returns the demand at which contention for a resource begins.
@@ -154,14 +165,14 @@ func (h *Host) firstLimit(r Resource) float64 {
 
 // Without returns a copy of the host from which a demand has left.
 func (h *Host) Without(d *Demand) Host {
-	rest := Host{Limits: h.Limits, FullSpeed: h.FullSpeed}
+	rest := h.Emptied()
 	rest.Demand.Add(&h.Demand, 1)
 	rest.Demand.Add(d, -1)
 	return rest
 }
 
 // Risk returns the risk of the host.
-func (h *Host) Risk() Risk { return (&Host{Limits: h.Limits, FullSpeed: h.FullSpeed}).Added(&h.Demand) }
+func (h *Host) Risk() Risk { return new(h.Emptied()).Added(&h.Demand) }
 
 // Added returns how much the risk rises if the demand arrives.
 func (h *Host) Added(d *Demand) Risk { return h.changeOfRisk(d, 1, nil) }
@@ -214,22 +225,31 @@ func (h *Host) changeOfRisk(d *Demand, sign float32, busy *Busy) (out Risk) {
 
 // addChange adds how the contention beyond one limit changes.
 func (h *Host) addChange(out *Risk, r Resource, limit float64, more *Series, sign float32, busy *Busy) {
-	there := &h.Demand[r]
-	g, cores := newHinge(limit), h.Limits[CPU]/h.Limits[r]
-	historyHinge, history := changeBursts(limit, there, more, historyWeights, sign)
+	there, edge, share := &h.Demand[r], newHinge(limit, softness), h.ordinaryShare(r)
+	ahead := change{before: edge, after: edge, sign: sign, weights: aheadWeights[:FirstFar]}
+	soon := ahead.sum(soonOf(there.Ahead), soonOf(more.Ahead))
+	ahead.weights = aheadWeights
+	later := ahead.sum(farOf(there.Ahead), farOf(more.Ahead))
+
+	history := newHistoryChange(limit, there, more, sign)
+	history.evenWeight = h.paybackWeight(r) / float32(share) // share is applied to the sum, and must not lower it
 	if busy != nil {
-		history += historyHinge.sumRemovals(there.History, more.History, busy.steps[r])
+		later += history.sumSteps(there.History, more.History, busy.steps[r])
 	} else {
-		history += historyHinge.sumChanges(there.History, more.History, historyWeights, sign)
+		later += history.sum(there.History, more.History)
 	}
-	total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + history)
+
+	cores := share * h.Limits[CPU] / h.Limits[r]
+	total := cores * (soon + later)
 	out.Total += total
 	out.Parts[r] += total
-	out.Soon += cores * g.sumChanges(soonOf(there.Ahead), soonOf(more.Ahead), aheadWeights[:FirstFar], sign)
+	out.Soon += cores * soon
 	if r != CPU {
 		out.NonCPU += total
 	}
 }
+
+func farOf(ahead []float32) []float32 { return ahead[min(len(ahead), FirstFar):] }
 
 func soonOf(ahead []float32) []float32 { return ahead[:min(len(ahead), FirstFar)] }
 
@@ -252,61 +272,4 @@ func (h *Host) Lack(scenario int) (cores float64) {
 		}
 	}
 	return cores
-}
-
-// softness is by which share of a limit the true demand may differ from a scenario. So risk
-// begins that far below the limit.
-const softness = 0.07
-
-// Begins is the share of a limit above which a host without bursts has a risk.
-const Begins = 1 - softness
-
-// hinge is the contention of a load: max(0, load - limit), averaged over loads that differ by
-// up to softness.
-type hinge struct{ start, width float32 }
-
-func newHinge(limit float64) hinge {
-	return hinge{start: float32(Begins * limit), width: float32(2 * softness * limit)}
-}
-
-func (g hinge) contention(load float32) float32 {
-	switch x := load - g.start; {
-	case x <= 0:
-		return 0
-	case x < g.width:
-		return x * x / (2 * g.width)
-	default:
-		return x - g.width/2
-	}
-}
-
-// sumChanges returns how the weighted contention changes if sign*more is added to there. The
-// last values of all three slices belong together.
-func (g hinge) sumChanges(there, more, weights []float32, sign float32) (sum float64) {
-	weights = weights[len(weights)-len(more):]
-	older := max(0, len(more)-len(there))
-	for s, x := range more[:older] {
-		if x*sign > g.start {
-			sum += float64(weights[s] * g.contention(x*sign))
-		}
-	}
-	more, weights = more[older:], weights[older:]
-	there, weights = there[len(there)-len(more):][:len(more)], weights[:len(more)] // so the loop checks no bounds
-	for s, x := range more {
-		if before, after := there[s], there[s]+sign*x; before > g.start || after > g.start {
-			sum += float64(weights[s] * (g.contention(after) - g.contention(before)))
-		}
-	}
-	return sum
-}
-
-// sumRemovals is sumChanges for a past from which less is taken. It looks only at some steps of there.
-func (g hinge) sumRemovals(there, less []float32, steps []int32) (sum float64) {
-	for _, step := range steps {
-		if age := len(there) - int(step); age <= len(less) {
-			before := there[step]
-			sum += float64(historyWeights[HistorySteps-age] * (g.contention(before-less[len(less)-age]) - g.contention(before)))
-		}
-	}
-	return sum
 }

@@ -4,12 +4,13 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 )
 
 func TestHingeIsContentionWithSoftEdge(t *testing.T) {
-	g := newHinge(10)
+	g := newHinge(10, softness)
 	for load, want := range map[float32]float64{0: 0, float32(10 * Begins): 0, 10: 10 * softness / 4, 12: 2, 30: 20} {
 		if got := float64(g.contention(load)); math.Abs(got-want) > 1e-5 {
 			t.Errorf("load %v of 10: contention %v, want %v", load, got, want)
@@ -39,6 +40,8 @@ func TestChangesAreDifferencesOfRisks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		there, vm := drawDemand(t), drawDemand(t)
 		without, with := Host{Limits: Limits{CPU: 6}, Demand: there}, Host{Limits: Limits{CPU: 6}}
+		without.Payback, without.IsPatient = time.Duration(rapid.IntRange(0, 24).Draw(t, "payback"))*time.Hour, rapid.Bool().Draw(t, "patient")
+		with.Payback, with.IsPatient = without.Payback, without.IsPatient
 		with.Demand.Add(&there, 1)
 		with.Demand.Add(&vm, 1)
 		want := with.Risk().Total - without.Risk().Total

@@ -151,7 +151,7 @@ func (s *Service) addDecisions(host *api.DiagnosedHost, incidents []api.Incident
 		d := &r.Decision
 		text := decisiontext.OfDecision(d, s.opts.HostName(d.To))
 		// A repeated decision has the figures of its last round, which may be days after the incident.
-		if d.Action == planner.ActionStay && r.LastAt.Sub(longest.To) > time.Minute {
+		if isIdle(d) && r.LastAt.Sub(longest.To) > time.Minute {
 			text = "No migration: the planner found none that would gain more than it costs."
 		}
 		host.Decisions = append(host.Decisions, api.PastDecision{ID: records.ShortID(d.ID), At: d.At.UTC(), Summary: text})
@@ -159,13 +159,16 @@ func (s *Service) addDecisions(host *api.DiagnosedHost, incidents []api.Incident
 	return nil
 }
 
-// selectDecisions returns the first decision of each kind, oldest first. A decision to stay counts only if there is no other.
+// isIdle reports whether a decision is neither about a migration nor about a peak that the host sits out.
+func isIdle(d *planner.Decision) bool { return d.Action == planner.ActionStay && !d.SitsOutPeak() }
+
+// selectDecisions returns the first decision of each kind, oldest first. An idle one counts only if there is no other.
 func selectDecisions(newestFirst []records.Decision) (selected []records.Decision) {
 	for _, r := range slices.Backward(newestFirst) {
 		isRepeat := slices.ContainsFunc(selected, func(o records.Decision) bool {
 			return o.Decision.Action == r.Decision.Action && o.Decision.VM == r.Decision.VM
 		})
-		if !isRepeat && r.Decision.Action != planner.ActionStay {
+		if !isRepeat && !isIdle(&r.Decision) {
 			selected = append(selected, r)
 		}
 	}

@@ -31,6 +31,9 @@ func OfDecision(d *planner.Decision, to string) string {
 	switch {
 	case d.Drain || d.Inputs.Outgoing > 0:
 		return fmt.Sprintf("No new migration from %s: %s.", host, d.Reason)
+	case d.SitsOutPeak():
+		return fmt.Sprintf("No migration: %s sits out a peak that it also had at this time on earlier days. It should end at about %s.",
+			host, d.PeakEndsAt.UTC().Format("15:04 MST"))
 	case d.Inputs.Pressure >= 1:
 		return fmt.Sprintf("No migration would gain more than it costs, although %s.", describeLoad(d))
 	}

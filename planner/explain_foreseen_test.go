@@ -93,28 +93,47 @@ func (n *night) runUntil(t *testing.T, end time.Time) []Decision {
 	return migrations
 }
 
-func TestNightlyJobIsPlannedAhead(t *testing.T) {
+func TestNightlyJobIsForeseen(t *testing.T) {
 	n := newNight(nil)
 	n.add("a", "web", steady(4))
 	n.add("a", "batch", nightly)
 	n.add("b", "mail", steady(1))
 	d := n.plan("a")
-	if d.Action != ActionPlan || len(n.states["a"].Plans) == 0 {
-		t.Fatalf("no move is planned at 20:00:\n%s", explain(d))
-	}
 	contention := time.Date(2026, 9, 2, 3, 0, 0, 0, time.UTC)
-	plan := n.states["a"].Plans[0]
-	if !plan.ContentionAt.Equal(contention) || plan.Probability < 0.9 || plan.To == "" {
-		t.Errorf("planned: %v; want contention at 03:00, almost certain, and a destination", plan)
+	if d.Action != ActionMove || d.To == "" || !d.Foreseen || !d.At.Add(d.ContentionAt).Equal(contention) {
+		t.Fatalf("want a migration at 20:00, because of contention at 03:00:\n%s", explain(d))
 	}
-	migrations := n.runUntil(t, contention.Add(2*time.Hour))
-	if len(migrations) != 1 {
-		t.Fatalf("%d moves, want 1: %v", len(migrations), migrations)
+	n.apply(d)
+	if more := n.runUntil(t, contention.Add(2*time.Hour)); len(more) > 0 {
+		t.Errorf("%d more migrations: %v", len(more), more)
 	}
-	if early := contention.Sub(migrations[0].At); early < planMargin || early > 7*time.Hour {
-		t.Errorf("moved %v before contention, want at least %v\n%s", early, planMargin, explain(migrations[0]))
+}
+
+// The far forecast counts little seven hours ahead. That must not make a foreseen overload a trifle.
+func TestSlightNightlyOverloadIsPreventedBeforeQuietHours(t *testing.T) {
+	n := newNight(func(p *Policy) {
+		p.Quiet = []QuietHours{{Days: [7]bool{true, true, true, true, true, true, true}, From: 21 * 60, To: 6 * 60}}
+	})
+	n.add("a", "web", steady(2.5))
+	n.add("a", "batch", nightly)
+	if migrations := n.runUntil(t, n.now.Add(time.Hour)); len(migrations) != 1 {
+		t.Errorf("%d migrations before a night with 8.5 of 8 cores, want 1:\n%s", len(migrations), explain(n.last))
 	}
-	t.Log("\n" + explain(migrations[0]))
+}
+
+func TestDistantContentionWithoutDestinationIsNotStuck(t *testing.T) {
+	n := newNight(nil)
+	n.add("a", "web", steady(4))
+	n.add("a", "batch", nightly)
+	n.add("b", "mail", steady(7.5))
+	n.add("c", "db", steady(7.5))
+	if d := n.plan("a"); d.Action != ActionStay {
+		t.Errorf("seven hours ahead:\n%s", explain(d))
+	}
+	n.now = n.now.Add(6*time.Hour + 45*time.Minute)
+	if d := n.plan("a"); d.Action != ActionStuck {
+		t.Errorf("15 minutes ahead:\n%s", explain(d))
+	}
 }
 
 // The destination has a nightly job of its own: it has room now, and none at 03:00.
@@ -153,38 +172,37 @@ func TestMoveNowRespectsTheNextDay(t *testing.T) {
 	t.Error("no move in 20 rounds of overload")
 }
 
-// A plan tells the probability of the contention that it is about, also if disks are short.
-func TestPlanForShortageOfDisks(t *testing.T) {
+func TestShortageOfDisksIsForeseen(t *testing.T) {
 	n := newNight(nil)
+	n.now = n.now.Add(6*time.Hour + 45*time.Minute) // a gain for traffic must be large, so it has to be near
 	n.add("a", "web", steady(4))
 	n.add("a", "batch", nightly)
 	n.add("b", "mail", steady(1))
 	n.forecast()
 	for _, h := range n.hosts {
-		h.TrafficLimits.Disk = 8
+		h.TrafficLimits.Disk = 6.5
 		for i := range h.VMs { // what was said of cores holds for the disks
 			vm := &h.VMs[i]
 			vm.Disk, vm.Far.Disk = vm.CPU, vm.Far.CPU
 			vm.Far.CPU = farForecast(n.now, steady(1))
 		}
 	}
-	d := n.round("a")
-	if plans := n.states["a"].Plans; len(plans) != 1 || plans[0].Probability < 0.9 {
-		t.Errorf("planned: %v, want one move, before contention that is almost certain\n%s", plans, explain(d))
+	if d := n.round("a"); d.Action != ActionMove || !d.Foreseen || d.Resource != "disk" {
+		t.Errorf("want a migration before the disks are short:\n%s", explain(d))
 	}
 }
 
 // For minutes after a burst, the near forecast of its VM has a wide spread. That says nothing
 // of the next day.
-func TestNoPlansByTheSpreadAfterABurst(t *testing.T) {
+func TestNoMigrationByTheSpreadAfterABurst(t *testing.T) {
 	n := newNight(nil)
 	n.add("a", "web", steady(0.5))
 	n.add("a", "db", steady(5))
 	n.add("b", "mail", steady(1))
 	n.forecast()
 	n.findVM("web").CPU = demandShape{level: 0.5, spread: 3}.forecast()
-	if d := n.round("a"); d.Action != ActionStay || len(n.states["a"].Plans) > 0 {
-		t.Errorf("plans for a day because of a burst that is over:\n%s", explain(d))
+	if d := n.round("a"); d.Action != ActionStay {
+		t.Errorf("a migration because of a burst that is over:\n%s", explain(d))
 	}
 }
 
@@ -206,27 +224,8 @@ func TestSlotsLeaveCapacityForTheNight(t *testing.T) {
 	}
 }
 
-// A host that is nearly full has no room for what no forecast knows, such as a burst.
-func TestPlanDoesNotWaitThroughCrowdedHours(t *testing.T) {
-	n := newNight(nil)
-	n.add("a", "web", func(at time.Time) float64 {
-		if at.Hour() >= 23 || at.Hour() < 5 {
-			return 6.6 // with batch, 89 % of the host
-		}
-		return 6.1
-	})
-	n.add("a", "batch", nightly)
-	crowded := time.Date(2026, 9, 1, 23, 0, 0, 0, time.UTC)
-	if d := n.plan("a"); d.Action != ActionPlan {
-		t.Fatalf("no move is planned at 20:00:\n%s", explain(d))
-	}
-	if start := n.states["a"].Plans[0].StartAt; !start.Before(crowded) {
-		t.Errorf("the move is to start at %s, and the host is crowded from 23:00 on", start.Format("15:04"))
-	}
-}
-
 // Three moves of ten minutes each must all begin before the host is frozen at 22:00.
-func TestAllPlannedMigrationsBeginBeforeQuietHours(t *testing.T) {
+func TestAllForeseenMigrationsBeginBeforeQuietHours(t *testing.T) {
 	n := newNight(func(p *Policy) {
 		p.Bandwidth = 0.9 * 125e6
 		p.Quiet = []QuietHours{{Days: [7]bool{true, true, true, true, true, true, true}, From: 22 * 60, To: 6 * 60}}

@@ -1,0 +1,49 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"gonum.org/v1/gonum/floats"
+)
+
+const (
+	// startShare is the share of the contention of a day that says that it has begun.
+	startShare = 0.01
+	// A host that finds no destination is stuck only if the foreseen contention begins within imminentTime.
+	imminentTime = 30 * time.Minute
+)
+
+// recordForeseen notes in the decision to move a candidate which contention the far forecasts foresee, if that is its reason.
+func (r *Round) recordForeseen(d *Decision, c *candidate, e *Evaluation) {
+	if d.Cause != CauseContention || r.isShortSoon() || CoreSeconds(c.saved.Soon) > e.Cost.Total || !r.isShortLater() {
+		return
+	}
+	far, ok := r.h.withFarForecasts()
+	if !ok {
+		return
+	}
+	day := far.resourceLoadsAfterMigrations()
+	outlook := day.firstContention(r.p.ContentionProbability)
+	if outlook.Resource == "" {
+		return
+	}
+	begins := day.earliestContention()
+	d.Foreseen, d.ContentionAt, d.Resource, e.ContentionAt = true, begins, outlook.Resource, begins
+	d.Inputs.setForecast(&far, &day)
+	d.PredictedContentionDrop = predictDrop(day, &far.VMs[far.indexOfVM(c.VM)], e.Cost.CopyTime)
+}
+
+func (d *Decision) foreseesImminentContention() bool {
+	return d.Foreseen && d.ContentionAt <= imminentTime
+}
+
+// earliestContention is when the expected contention begins to matter, from now.
+func (s *resourceLoads) earliestContention() time.Duration {
+	steps, _ := s.expectedContention()
+	left := startShare * floats.SumCompensated(steps)
+	return s.grid.step * time.Duration(max(0, slices.IndexFunc(steps, func(v float64) bool {
+		left -= v
+		return left <= 0
+	})))
+}
