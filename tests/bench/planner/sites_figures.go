@@ -157,13 +157,17 @@ func listDelays(sites []*siteResult) (delays []float64) {
 	return delays
 }
 
-func countLate(delays []float64) (late float64) {
+// countOutliers counts the delays of over lateSeconds, in both directions.
+func countOutliers(delays []float64) (early, late float64) {
 	for _, delay := range delays {
-		if delay > lateSeconds {
+		switch {
+		case delay < -lateSeconds:
+			early++
+		case delay > lateSeconds:
 			late++
 		}
 	}
-	return late
+	return early, late
 }
 
 func computeSiteFigures(all []*siteResult) (f siteFigures) {
@@ -176,7 +180,8 @@ func computeSiteFigures(all []*siteResult) (f siteFigures) {
 		f.FastMigrations = new(compareMigrations(sites, ofPlanner, ofReference).mean)
 	}
 	if delays := listDelays(all); len(delays) > 0 {
-		f.LateReliefs = new(countLate(delays))
+		_, late := countOutliers(delays)
+		f.LateReliefs = &late
 	}
 	for _, set := range siteSets {
 		sites := selectSet(all, set)

@@ -198,7 +198,7 @@ func relieveOverloads(s *workload.Site, known harness.Knowledge) (reliefs []harn
 func measureYardsticks(s *workload.Site, known harness.Knowledge, player *workload.BaselinePlayer) (yardsticks, error) {
 	y := yardsticks{None: s.JudgeMigrations(nil), Oracle: s.JudgeMigrations(s.PlayOracle()), Baselines: map[string]workload.Score{}}
 	y.Searched = s.WithPlacement(harness.SearchPlacement(s, known)).JudgeMigrations(nil)
-	for _, b := range listSiteBaselines(s.Hardware) {
+	for _, b := range workload.ListAllBaselines(s.Hardware) {
 		placed, migrations, err := player.Play(s, b)
 		if err != nil {
 			return y, err
@@ -206,18 +206,4 @@ func measureYardsticks(s *workload.Site, known harness.Knowledge, player *worklo
 		y.Baselines[b.String()] = placed.JudgeMigrations(migrations)
 	}
 	return y, nil
-}
-
-// listSiteBaselines returns each baseline without and with a head start.
-func listSiteBaselines(hardware workload.Hardware) (all []workload.Baseline) {
-	intervals := []int{60, 300, 3600}
-	if hardware == workload.FastLinks { // elsewhere a copy takes minutes
-		intervals = append(intervals, 10)
-	}
-	for _, b := range workload.ListBaselines(intervals...) {
-		all = append(all, b)
-		b.HasHeadStart = true
-		all = append(all, b)
-	}
-	return all
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,26 +9,10 @@ import (
 	"headroom/tests/bench/report"
 )
 
-const sitesMethod = `- The sites, their bursts and the judge are those of [the replay through whole agents](replay.md#method). Here only the planners run, every ten seconds, with the default
-  settings in mode ` + "`auto`" + `. They see the true demand, the near forecast learns means of ten seconds, gossip is instant, and N+1 is not checked. Only CPU contention counts.
-- **recurring** sites last three days. Their VMs repeat daily in the week of history (a correlation from 0.4), or weekly at recurring-10.
-  **Such recorded VMs are tiny, so their demand is rescaled** to a usual peak of three cores. The sites of one month share most of their VMs.
-- **mixed** sites have 12 such VMs, 12 that do not recur and keep their recorded demand, and unequal hosts.
-- **fast**, **slow** and **disks** are the same twelve days on different hardware. Those with bursts of two times run at half the recorded demand.
-  The **overloaded** site is too small as a whole, and is played on fast and on slow links.
-- Fast links have 10 Gbit/s. All other sites have 1 Gbit/s and VMs of 16 to 64 GiB, so a copy takes 3 to 13 minutes, and their first three hours do not count.
-  With disks, 100 GiB more migrate with each VM.
-- Each site is played in four timings, each with its own random placement at the start, order of hosts and random numbers. The same timing gives the same result.
-- Nothing was tuned on the held-out half, which is from July. The recurring and mixed sites for tuning are from August. Of the other six, two are from other days of July.
-- The reference is the planner of release 120bf4de, recorded on these sites in ` + "`tests/bench/planner/reference.jsonl`" + `.
-- The baselines know the true demand of their last interval. ` + "`reactive-N`" + ` migrates the busiest VMs from a host above N % to the least loaded one; N defaults to 85.
-  ` + "`balance-N`" + ` is a central balancer, like DRS: it migrates as long as that improves the balance as much as closing a gap of N % would. Eight of these decide every 60, 300 or
-  3600 s, on fast links also every 10 s. Each runs from the random placement, and again after it has balanced the week before. The best one of a set is chosen afterwards.
-- The oracle knows the demand of the next day, bursts included. It is greedy and swaps no VMs, so it is neither a bound nor attainable.
-  The searched placement is the best that a local search with swaps finds for the week of history. It is given for free, and never changes.
-- In a ratio, a loss counts as at least a core-minute, and no migration as one.
-- Traces: Bitbrains, [GWA-T-12](https://atlarge-research.com/gwa-t-12/) (Shen et al., 2015).
-`
+// sitesMethod is in Markdown.
+//
+//go:embed method.txt
+var sitesMethod string
 
 // siteSections returns the sections of the part sites.
 func (r *results) siteSections() []section {
@@ -36,14 +21,17 @@ func (r *results) siteSections() []section {
 	}
 	const estimates = "Each figure is a geometric mean over sites of their means over four timings. The range of the single timings is in brackets. "
 	return []section{
-		{"Loss", estimates + "Ratios are headroom / the other, so above 1 is worse. The worst site is that against the best baseline.", r.tabulateSets(lossHeader, formatLosses)},
+		{"Loss", estimates + "Ratios are headroom / the other, so above 1 is worse. The worst site is that against the best baseline.",
+			r.tabulateSets(lossHeader, formatLosses)},
 		{"Migrations", "Migrations per VM and day, as geometric means; the column \"total\" divides all migrations by all VM-days. " +
 			"Lasting overload is the loss after the fifth minute of an overload while no VM is leaving, in core-seconds per site.",
 			r.tabulateSets(migrationsHeader, formatMigrations)},
-		{"Unexplained overloads", "On the recurring and mixed sites, in the searched placement, some VMs of one host need more for two hours, at once or after a ramp of 20 minutes. " +
+		{"Unexplained overloads", "On the recurring and mixed sites, in the searched placement, some VMs of one host need more for two hours, " +
+			"at once or after a ramp of 20 minutes. " +
 			"The host then needs 110 to 140 % of its cores, at a time of day at which it was never full, and the cluster has capacity. " +
 			"It is relieved once the mean demand of the next five minutes fits. The delay is headroom's time less the reference's.", r.formatReliefs()},
-		{"What history and forecasts are worth", "The loss of headroom without a part of its knowledge, divided by its loss with all of it, in two timings.", r.formatAblations()},
+		{"What history and forecasts are worth", "The loss of headroom without a part of its knowledge, divided by its loss with all of it, in two timings.",
+			r.formatAblations()},
 		{"Sites", "Lost core-seconds / migrations, as means over the timings.", r.formatSites()},
 		{"Method", "`make bench-planner TRACES=DIR` reads the traces from DIR.", sitesMethod},
 	}
@@ -65,7 +53,8 @@ func (r *results) tabulateSets(header string, formatRow func([]*siteResult) stri
 	return b.String()
 }
 
-const lossHeader = "| set | sites | / reference | / best baseline | worst site | reference / best baseline | / oracle | / searched placement | best baseline |\n" +
+const lossHeader = "| set | sites | / reference | / best baseline | worst site | reference / best baseline | / oracle |" +
+	" / searched placement | best baseline |\n" +
 	"| --- | --: | --: | --: | --: | --: | --: | --: | --- |\n"
 
 func formatLosses(sites []*siteResult) string {
@@ -74,11 +63,13 @@ func formatLosses(sites []*siteResult) string {
 	for i := range sites {
 		worstSite = max(worstSite, compareLosses(sites[i:i+1], ofPlanner, best).mean)
 	}
-	return fmt.Sprintf("%v | %v | %.2f | %.2f | %.2f | %.2f | %s", compareLosses(sites, ofPlanner, ofReference), compareLosses(sites, ofPlanner, best), worstSite,
-		compareLosses(sites, ofReference, best).mean, compareLosses(sites, ofPlanner, ofOracle).mean, compareLosses(sites, ofPlanner, ofSearched).mean, name)
+	return fmt.Sprintf("%v | %v | %.2f | %.2f | %.2f | %.2f | %s", compareLosses(sites, ofPlanner, ofReference), compareLosses(sites, ofPlanner, best),
+		worstSite, compareLosses(sites, ofReference, best).mean,
+		compareLosses(sites, ofPlanner, ofOracle).mean, compareLosses(sites, ofPlanner, ofSearched).mean, name)
 }
 
-const migrationsHeader = "| set | sites | headroom | total | reference | headroom / reference | best baseline | oracle | lasting overload | of the reference |\n" +
+const migrationsHeader = "| set | sites | headroom | total | reference | headroom / reference | best baseline | oracle |" +
+	" lasting overload | of the reference |\n" +
 	"| --- | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n"
 
 func formatMigrations(sites []*siteResult) string {
@@ -94,7 +85,8 @@ func formatMigrations(sites []*siteResult) string {
 	}
 	runs := float64(timings * len(sites))
 	return fmt.Sprintf("%v | %.2f | %.2f | %v | %.2f | %.2f | %.0f | %.0f", rateOf(ofPlanner), migrations/vmDays, rateOf(ofReference).mean,
-		compareMigrations(sites, ofPlanner, ofReference), rateOf(ofBaseline(findBestBaseline(sites))).mean, rateOf(ofOracle).mean, lasting/runs, lastingBefore/runs)
+		compareMigrations(sites, ofPlanner, ofReference), rateOf(ofBaseline(findBestBaseline(sites))).mean, rateOf(ofOracle).mean,
+		lasting/runs, lastingBefore/runs)
 }
 
 func (r *results) formatReliefs() string {
@@ -113,16 +105,17 @@ func (r *results) formatReliefs() string {
 				lostBefore += s.reference.Reliefs[i].Lost
 			}
 		}
-		fmt.Fprintf(&b, "| %s | %d | %.0f | %.0f | %.0f | %.0f | %.0f | %.2f |\n", name, len(delays), report.MedianOrZero(seconds),
-			slices.Min(delays), report.MedianOrZero(delays), slices.Max(delays), countLate(delays), lost/max(1, lostBefore))
+		early, late := countOutliers(delays)
+		fmt.Fprintf(&b, "| %s | %d | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %.2f |\n", name, len(delays), report.MedianOrZero(seconds),
+			slices.Min(delays), report.MedianOrZero(delays), average(delays), slices.Max(delays), early, late, lost/max(1, lostBefore))
 	}
 	addRow("all", r.sites)
 	addRow("held out", selectHeldOut(r.sites))
 	if b.Len() == 0 {
 		return ""
 	}
-	return "| sites | overloads | median time to relief, s | least delay, s | median | most | over five minutes late | loss / reference |\n" +
-		"| --- | --: | --: | --: | --: | --: | --: | --: |\n" + b.String()
+	return "| sites | overloads | median time to relief, s | least delay, s | median | mean | most | over five minutes early | late | loss / reference |\n" +
+		"| --- | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n" + b.String()
 }
 
 func (r *results) formatAblations() string {
@@ -145,7 +138,8 @@ func (r *results) formatAblations() string {
 
 func (r *results) formatSites() string {
 	var b strings.Builder
-	b.WriteString("| set | site | trace | day | seed | VMs | hosts × cores, GiB | mean CPU, % | bursts | no migrations | headroom | reference | best baseline of the set | oracle |\n" +
+	b.WriteString("| set | site | trace | day | seed | VMs | hosts × cores, GiB | mean CPU, % | bursts |" +
+		" no migrations | headroom | reference | best baseline of the set | oracle |\n" +
 		"| --- | --- | --- | --: | --: | --: | --- | --: | --: | --: | --: | --: | --: | --: |\n")
 	for _, set := range siteSets {
 		sites := selectSet(r.sites, set)

@@ -59,6 +59,8 @@ func startAgents(cluster *sites.Site) {
 
 func (s *site) addHosts(cluster *sites.Site) {
 	vcpus := map[string]int{}
+	linkSpeed := s.Hosts[0].Bandwidth * (1 << 20)
+	cluster.World.BytesPerSecond, cluster.Config.Planner.Bandwidth = linkSpeed, linkSpeed
 	for _, spec := range s.Hosts {
 		// The baselines know no reserve, so it comes on top of the memory for VMs.
 		memory := spec.Memory + float64(cluster.Config.Planner.ReserveMemoryMiB)
@@ -72,7 +74,7 @@ func (s *site) addHosts(cluster *sites.Site) {
 		demand := func(age time.Duration) float64 { return float64(seconds[min(len(seconds)-1, int(age/time.Second))]) }
 		vcpus[vm.ID] = vm.VCPUs
 		host.AddVM(sites.VMSpec{Name: vm.ID, VCPUs: vm.VCPUs, GiB: vm.Memory / gib, Demand: demand})
-		cluster.World.SetDirtyRate(vm.ID, s.DirtyShare*vm.Memory*(1<<20))
+		cluster.World.SetDirtyRate(vm.ID, s.DirtyRate(i)*(1<<20))
 		key := history.Key{VM: vm.ID, Signal: history.CPUDemand}
 		if err := host.Store.Import(key, s.SeriesOf(i).DrawHistory(epoch)); err != nil {
 			cluster.T.Fatal(err)

@@ -18,6 +18,7 @@ type figures struct {
 	OverloadedMigrations *float64 `json:"overloaded_moves"`
 	NeedlessMigrations   *float64 `json:"needless_moves"`
 	sumFigures
+	recurringFigures
 	resourceFigures
 	answerFigures
 }

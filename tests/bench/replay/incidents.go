@@ -72,7 +72,10 @@ func (in *incident) drawHost(source *site, random *rand.Rand) {
 	in.victim = random.IntN(incidentVMs)
 	meanCores := in.SumDemand() / float64(in.CountSeconds()-workload.FastSettleSeconds)
 	cores := max(4, int(math.Ceil(meanCores/(0.5+0.35*random.Float64()))))
-	in.Hosts = []simulate.Host{{ID: "hv1", PEs: cores, Memory: incidentVMs * workload.MaxMemory}, {ID: "hv2", PEs: 32, Memory: incidentVMs * workload.MaxMemory}}
+	in.Hosts = []simulate.Host{
+		{ID: "hv1", PEs: cores, Bandwidth: source.Hosts[0].Bandwidth, Memory: incidentVMs * workload.MaxMemory},
+		{ID: "hv2", PEs: 32, Memory: incidentVMs * workload.MaxMemory},
+	}
 }
 
 // injectCause changes the demand, and reports whether that and nothing else slows the victim down.

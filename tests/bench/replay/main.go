@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -39,10 +40,11 @@ type record struct {
 	Part string
 	// Took is the time since the end of the part before, as parts run in parallel. CPU is counted likewise.
 	Took, CPU time.Duration
-	Site      *result         `json:",omitempty"`
-	Resource  *resourceResult `json:",omitempty"`
-	Harmless  *harmlessResult `json:",omitempty"`
-	Verdicts  []verdict       `json:",omitempty"`
+	Site      *result          `json:",omitempty"`
+	Recurring *recurringResult `json:",omitempty"`
+	Resource  *resourceResult  `json:",omitempty"`
+	Harmless  *harmlessResult  `json:",omitempty"`
+	Verdicts  []verdict        `json:",omitempty"`
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
@@ -51,7 +53,7 @@ func runBenchmark() {
 	var o options
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "`directory` of the unpacked traces")
 	flag.StringVar(&o.out, "out", "", "add each part to this `file`; page and figures cover the latest result of each part in it")
-	flag.IntVar(&o.hours, "hours", 24, "replay only the first `hours` of the sites that last a day")
+	flag.IntVar(&o.hours, "hours", 24, "with less than 24, replay only the first `hours` of the sites that last a day or more")
 	flag.Uint64Var(&o.incidentSeed, "incident-seed", firstIncidentSeed, "the first `seed` of the incidents; use a lower one to develop the diagnosis")
 	flag.BoolVar(&o.explain, "explain", false, "print the agents' decisions, the true loss, and wrong diagnoses")
 	flag.BoolVar(&o.skipsAgents, "no-agents", false, "only draw the sites and score the baselines")
@@ -61,7 +63,7 @@ func runBenchmark() {
 }
 
 func listParts() (parts []string) {
-	for _, r := range recipes {
+	for _, r := range slices.Concat(recurringRecipes, recipes) { // the longest first
 		parts = append(parts, r.Name)
 	}
 	for _, r := range resourceRecipes {
@@ -158,6 +160,8 @@ func (o *options) measurePart(ctx context.Context, t *testing.T, part string) re
 	switch {
 	case site >= 0:
 		r.Site = o.measureSite(ctx, t, recipes[site])
+	case strings.HasPrefix(part, "recurring-"):
+		r.Recurring = o.measureRecurringSite(ctx, t, workload.FindRecipes(part)[0])
 	case part == harmlessPart:
 		r.Harmless = o.measureHarmlessDay(ctx, t)
 	case part == incidentsPart:

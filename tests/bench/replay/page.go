@@ -37,13 +37,15 @@ const method = `- Bursts last 5 to 60 s, two minutes apart on average, and are i
 - A VM's minute is slow if it loses over 5 % of its demand, and at least one core-second. A host's loss is divided in proportion to demand.
 - The sites with small hosts use the first such seed that gives 24 VMs and hosts of 10 cores.
   They were studied, and are in no median.
-- Each site is replayed once. The order of events between agents is not fixed, so runs differ.
+- Each site is replayed in one timing. The CPU sites repeat exactly, but another timing of the agents can change the loss of a site by a third.
+  [The planner's benchmark](planner.md) has means over several.
 `
 
 // showRecords writes the sections of the parts that were measured, and returns their figures.
 func showRecords(page *report.Page, records []record) figures {
 	var results []*result
 	var resources []*resourceResult
+	var recurring []*recurringResult
 	var harmless *harmlessResult
 	var verdicts []verdict
 	var cpu time.Duration
@@ -53,6 +55,9 @@ func showRecords(page *report.Page, records []record) figures {
 		}
 		if r.Resource != nil {
 			resources = append(resources, r.Resource)
+		}
+		if r.Recurring != nil {
+			recurring = append(recurring, r.Recurring)
 		}
 		harmless = cmp.Or(r.Harmless, harmless)
 		verdicts = append(verdicts, r.Verdicts...)
@@ -66,6 +71,9 @@ func showRecords(page *report.Page, records []record) figures {
 	page.ShowSection("Figures", fmt.Sprintf("Ratios are headroom / a baseline, so above 1 is a loss. The fixed baseline is %s: it relieves hosts above 90 %%. "+
 		"Medians and the worst site compare with the best baseline of each CPU site in hindsight. The run took %.1f minutes of CPU time.",
 		workload.FixedBaseline.String(), cpu.Minutes()), formatFigures(f))
+	if len(recurring) > 0 {
+		f.recurringFigures = showRecurringSites(page, recurring)
+	}
 	if len(resources) > 0 {
 		showResourceSections(page, resources)
 	}

@@ -41,6 +41,20 @@ func ListBaselines(intervals ...int) (all []Baseline) {
 	return all
 }
 
+// ListAllBaselines returns each policy at each interval that suits some hardware, without and with a head start.
+func ListAllBaselines(hardware Hardware) (all []Baseline) {
+	intervals := []int{60, 300, 3600}
+	if hardware == FastLinks { // elsewhere a copy takes minutes
+		intervals = append(intervals, 10)
+	}
+	for _, b := range ListBaselines(intervals...) {
+		all = append(all, b)
+		b.HasHeadStart = true
+		all = append(all, b)
+	}
+	return all
+}
+
 // BaselinePlayer plays baselines on the placements of one site. It samples the demand once for each interval.
 type BaselinePlayer struct {
 	samples map[int][]simulate.VM
