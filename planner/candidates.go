@@ -214,7 +214,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 		out = append(out, b.refusal(r.now))
 	}
 	if vm.Assumed != "" && !r.h.Draining && c.duty != CauseFollow {
-		out = append(out, refuse(RefuseMissingData, "its demand is assumed: %s", vm.Assumed))
+		out = append(out, refuse(RefuseMissingData, "has only an assumed demand: %s", vm.Assumed))
 	}
 	if r.h.Draining && !r.mayMove(c) { // a plan cannot wait for the operator's answer
 		out = append(out, refuse(RefuseMode, "has the mode %s, so only an operator moves it", r.modeOf(c)))

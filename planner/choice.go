@@ -199,7 +199,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	d, learnt := &out.Decision, out.lessons
 	if s.h.followsPlan() && d.RefusedKinds[RefuseConcurrency] > 0 {
 		d.setAction(ActionStay, "this host is being drained, and %s waits until its destination receives fewer VMs", d.vmLabel())
-	} else if s.stay.Action == ActionStay && !d.foreseesImminentContention() {
+	} else if s.stay.Action == ActionStay && (s.host.IsPatient || !d.foreseesImminentContention()) {
 		d.Action, d.Reason = ActionStay, s.stay.Reason
 		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil
 		d.RelievedResource, d.LargestConsumer = "", ""

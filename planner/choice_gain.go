@@ -76,8 +76,8 @@ type source struct {
 	busy    *risk.Busy // of host; nil until the first candidate
 	// expectsShortage is true if the present demand or a forecast exceeds a limit.
 	expectsShortage bool
-	// peakEndsAt is when the known peak should end that the host sits out; zero: there is none.
-	peakEndsAt time.Time
+	// peakEndsAt and confirmsAt are as in Decision.
+	peakEndsAt, confirmsAt time.Time
 	// measured caches findMeasuredHost.
 	measured *risk.Host
 	// loads is the same sum by the near forecasts, and outlook their first contention. They
@@ -155,9 +155,7 @@ func newSourceOf(now time.Time, vm VM, src Host, p Policy) (*source, candidate) 
 		src.VMs = append(slices.Clip(src.VMs), vm)
 	}
 	s := newSource(now, src, p)
-	if load := s.classifyLoad(); load == loadUrgent || load == loadUnexplained {
-		s.setPayback(0)
-	}
+	s.watchOverload(State{}.withConfirmedOverload(now))
 	c := s.newCandidate(s.h.indexOfVM(vm.ID))
 	c.duty = src.drainCause()
 	return s, c

@@ -371,8 +371,8 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 		return text + "; it would have been worth it if the gain had been " + f.describeRatio()
 	case len(c.Refusals) > 0:
 		return text + "; it cannot leave: " + c.Refusals[0].Text
-	case d.VM == "":
-		return text + ", before the risk at a destination is counted; no host was found at which enough of that gain remains"
+	case d.VM == "" || d.Action == ActionStuck:
+		return text + ", before the risk at a destination is counted; no host was found that can take it with enough gain"
 	}
 	return text + "; " + d.vmLabel() + " was the better choice"
 }

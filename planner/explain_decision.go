@@ -136,6 +136,8 @@ type Decision struct {
 	Foreseen bool `json:"foreseen,omitempty"`
 	// PeakEndsAt is when the host's present overload should end, if its history knows that peak and it may sit it out.
 	PeakEndsAt time.Time `json:"peak_ends_at,omitzero"`
+	// ConfirmsAt is until when an overload that the history does not explain must last before a host with slow copies acts.
+	ConfirmsAt time.Time `json:"confirms_at,omitzero"`
 
 	// VM is the one that should leave. Need is to be sent to the Candidates, after
 	// Delay. A VM without candidates is stuck.

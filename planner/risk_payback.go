@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -19,12 +20,10 @@ const (
 	// It grows from none to all while the recurrence rises from leastRecurrence to fullRecurrence.
 	leastRecurrence = 0.2
 	fullRecurrence  = 0.4
-	// A known peak is sat out if it should end within peakLookaheads times the lookahead.
+	// A known peak is sat out if it lasts at most peakLookaheads times the lookahead.
 	peakLookaheads = 4
-	// An unexplained overload suspends the payback after confirmTime. It is over once it has paused for as long.
+	// Another overload suspends the payback after confirmTime. An overload is over once it has paused for as long.
 	confirmTime = 2 * time.Minute
-	// calmLoad is the share of its cores up to which a destination takes a VM from a patient host.
-	calmLoad = 0.9
 )
 
 func (h *Host) hasSlowCopies() bool { return h.Lookahead > promptCopy }
@@ -47,85 +46,95 @@ func (s *source) setPayback(payback time.Duration) {
 	s.measured = nil
 }
 
-// loadClass says how a host with a payback period treats its present load.
-type loadClass int
-
-const (
-	loadFits        loadClass = iota // also that of every host without a payback period
-	loadKnownPeak                    // it is sat out
-	loadUnexplained                  // it suspends the payback if it lasts
-	loadUrgent                       // it suspends the payback at once
-)
-
-// classifyLoad also sets peakEndsAt.
-func (s *source) classifyLoad() loadClass {
-	switch {
-	case !s.host.IsPatient:
-		return loadFits
-	case s.hasUrgentNeed():
-		return loadUrgent
-	case s.host.SoonLoad(risk.CPU, &risk.Demand{}) <= 1:
-		return loadFits
-	}
-	if remaining, isKnown := s.host.FindKnownPeak(); isKnown && remaining <= peakLookaheads*s.h.Lookahead {
-		s.peakEndsAt = s.now.Truncate(risk.HistoryStep).Add(remaining)
-		return loadKnownPeak
-	}
-	if s.host.IsAtRecordLoad() {
-		return loadUrgent
-	}
-	return loadUnexplained
-}
+// isOverloaded reports whether the host lacks a resource now or in the near forecast.
+func (s *source) isOverloaded(r risk.Resource) bool { return s.host.SoonLoad(r, &risk.Demand{}) > 1 }
 
 // hasUrgentNeed reports whether something is at stake that the history of the CPU cannot weigh: another resource, a
 // reservation, or an overloaded peer that asks for capacity.
 func (s *source) hasUrgentNeed() bool {
-	isShort := func(r risk.Resource) bool { return s.host.SoonLoad(r, &risk.Demand{}) > 1 }
-	isShortOfReserved := s.expectsShortage && s.findMeasuredHost() != &s.host
-	return s.excess > 0 || len(s.h.UnmetNeeds) > 0 || isShortOfReserved ||
-		slices.ContainsFunc([]risk.Resource{risk.Memory, risk.Disk, risk.Network}, isShort)
+	return s.excess > 0 || len(s.h.UnmetNeeds) > 0 || s.lacksReservedCores() ||
+		slices.ContainsFunc([]risk.Resource{risk.Memory, risk.Disk, risk.Network}, s.isOverloaded)
 }
 
-// watchOverload suspends the payback while an overload lasts that the history does not explain.
-func (r *Round) watchOverload() {
-	state := &r.State
-	if pause := r.now.Sub(state.UnexplainedAt); pause > confirmTime || pause < 0 {
-		state.UnexplainedSince, state.UnexplainedAt = time.Time{}, time.Time{}
+// lacksReservedCores reports whether the host is overloaded, now or in a forecast, at a time for which cores are reserved.
+func (s *source) lacksReservedCores() bool {
+	const leastReserved = 0.01 // cores; the sums have rounding errors
+	if !s.expectsShortage {
+		return false
 	}
-	load := r.classifyLoad()
-	if load != loadUnexplained && load != loadUrgent {
-		return
+	measured := s.findMeasuredHost()
+	for scenario := range risk.AheadSteps {
+		demand := s.host.Demand.At(risk.CPU, scenario)
+		if demand > s.host.Limits[risk.CPU] && demand > measured.Demand.At(risk.CPU, scenario)+leastReserved {
+			return true
+		}
 	}
-	state.UnexplainedAt = r.now
-	if state.UnexplainedSince.IsZero() {
-		state.UnexplainedSince = r.now
-	}
-	r.confirmsOverload = load == loadUnexplained && r.now.Sub(state.UnexplainedSince) < confirmTime
-	if !r.confirmsOverload {
-		r.setPayback(0)
+	return false
+}
+
+// weighOverload decides how a patient host treats an overload of its CPU that began at some time. It sits out a known
+// peak until its usual end, waits to confirm another overload, or suspends the payback.
+func (s *source) weighOverload(since time.Time) {
+	length, isKnown := s.host.FindKnownPeak(s.now.Sub(since))
+	usualEnd, confirmedAt := since.Add(length), since.Add(confirmTime)
+	switch {
+	case isKnown && length <= peakLookaheads*s.h.Lookahead && s.now.Before(usualEnd):
+		s.peakEndsAt = usualEnd
+	case s.now.Before(confirmedAt) && !s.host.IsAtRecordLoad():
+		s.confirmsAt = confirmedAt
+	default:
+		s.setPayback(0)
 	}
 }
 
-// refuseBusyDestination keeps a patient host from filling another one. A better placement for the week can wait.
+// watchOverload keeps track of an overload of a patient host, and suspends the payback when it must.
+func (s *source) watchOverload(state State) State {
+	if pause := s.now.Sub(state.OverloadedAt); pause > confirmTime || pause < 0 || state.OverloadedSince.After(s.now) {
+		state.OverloadedSince, state.OverloadedAt = time.Time{}, time.Time{}
+	}
+	if !s.host.IsPatient {
+		return state
+	}
+	isOverloaded := s.isOverloaded(risk.CPU)
+	if isOverloaded {
+		state.OverloadedSince, state.OverloadedAt = cmp.Or(state.OverloadedSince, s.now), s.now
+	}
+	switch {
+	case s.hasUrgentNeed():
+		s.setPayback(0)
+	case isOverloaded:
+		s.weighOverload(state.OverloadedSince)
+	}
+	return state
+}
+
+// withConfirmedOverload returns the state of a host whose overload, if it has one, needs no further confirmation.
+func (s State) withConfirmedOverload(now time.Time) State {
+	if confirmed := now.Add(-confirmTime); s.OverloadedAt.Before(confirmed) || s.OverloadedSince.After(confirmed) {
+		s.OverloadedSince = confirmed
+	}
+	s.OverloadedAt = now
+	return s
+}
+
+// refuseBusyDestination keeps a patient host from overloading another one. A better placement for the week can wait.
 func (s *source) refuseBusyDestination(c *candidate, dst *destination) []Refusal {
 	load := dst.host.SoonLoad(risk.CPU, &c.arriving)
-	if !s.host.IsPatient || load <= calmLoad {
+	if !s.host.IsPatient || load <= 1 {
 		return nil
 	}
-	return []Refusal{refuse(RefuseCPU, "would have a load of %.0f %% now; "+
-		"a migration that only improves the placement for the week waits until that is at most %.0f %%", 100*load, 100*calmLoad)}
+	return []Refusal{refuse(RefuseCPU, "would be overloaded now, at %.0f %%; a better placement for the week can wait", 100*load)}
 }
 
 // describePatience says why an overloaded host starts no migration yet; empty: its payback period is not the reason.
-func (r *Round) describePatience() string {
-	const clock = "15:04:05 MST"
+func (s *source) describePatience() string {
 	switch {
-	case !r.peakEndsAt.IsZero():
+	case !s.peakEndsAt.IsZero():
 		return fmt.Sprintf("this host sits out a peak that it also had at this time on earlier days, and that should end at about %s; "+
-			"copies are slow here, and no migration was found that pays back over the week", r.peakEndsAt.UTC().Format("15:04 MST"))
-	case r.confirmsOverload:
+			"copies are slow here, and no migration was found that is better for the week as a whole", s.peakEndsAt.UTC().Format("15:04 MST"))
+	case !s.confirmsAt.IsZero():
 		return fmt.Sprintf("copies are slow here, so this host acts on an overload that its history does not explain only if it lasts until %s",
-			r.State.UnexplainedSince.Add(confirmTime).UTC().Format(clock))
+			s.confirmsAt.UTC().Format("15:04:05 MST"))
 	}
 	return ""
 }

@@ -112,17 +112,39 @@ func TestPeakThatItsHistoryDoesNotExplainIsRelieved(t *testing.T) {
 	}
 }
 
-// Whatever the week looks like, a host with a payback period relieves an unexplained overload as one without does.
+// measurePrecedent returns for how long a host of 16 cores is full each day within half an hour of now, if it then comes
+// within a tenth of its cores of a load.
+func measurePrecedent(peaks []dailyPeak, load float64) (longest time.Duration) {
+	var lasted time.Duration
+	var highest float64
+	for at := -30 * time.Minute; at < 30*time.Minute || lasted > 0 && at < 24*time.Hour; at += risk.HistoryStep {
+		sum := 0.0
+		for _, p := range peaks {
+			sum += p.at(epoch.Add(at))
+		}
+		lasted, highest = lasted+risk.HistoryStep, max(highest, sum)
+		if sum < 0.92*16 {
+			lasted, highest = 0, 0
+		}
+		if highest >= load-1.7 {
+			longest = max(longest, lasted)
+		}
+	}
+	return longest
+}
+
+// Whatever the week looks like, a host with a payback period relieves an overload as one without does. It waits only
+// for a confirmation, or for as long as a peak of that height has lasted before.
 func TestPaybackDelaysNoReliefForLong(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var peaks []dailyPeak
 		for range rapid.IntRange(6, 12).Draw(t, "VMs") {
 			peaks = append(peaks, dailyPeak{usual: rapid.Float64Range(0.1, 3).Draw(t, "usual"), peak: rapid.Float64Range(3, 9).Draw(t, "peak"),
-				from:  time.Duration(rapid.IntRange(2, 18).Draw(t, "from")) * time.Hour,
-				lasts: time.Duration(rapid.IntRange(1, 48).Draw(t, "lasts")) * risk.HistoryStep})
+				from:  time.Duration(rapid.OneOf(rapid.IntRange(-8, 8), rapid.IntRange(0, 287)).Draw(t, "from")) * risk.HistoryStep,
+				lasts: time.Duration(rapid.OneOf(rapid.IntRange(1, 6), rapid.IntRange(1, 48)).Draw(t, "lasts")) * risk.HistoryStep})
 		}
-		load := rapid.Float64Range(16.1, 24).Draw(t, "load")
-		waitWith := func(lookahead time.Duration) time.Duration {
+		load := rapid.Float64Range(16.1, 21).Draw(t, "load")
+		newSite := func(lookahead time.Duration) *world {
 			w := site("a", "b", "c")
 			w.policy.Strategy = StrategyRelieve
 			for i, p := range peaks {
@@ -134,17 +156,27 @@ func TestPaybackDelaysNoReliefForLong(t *testing.T) {
 			for _, vm := range w.hosts["a"].VMs {
 				w.setDemand(vm.ID, load/float64(len(w.hosts["a"].VMs)))
 			}
-			return w.timeUntilMigration(4 * time.Minute)
+			return w
 		}
-		if without, with := waitWith(0), waitWith(slowLookahead); with > without+confirmTime {
-			t.Fatalf("a migration after %v, and after %v without a payback period", with, without)
+		var own []dailyPeak
+		for i := 0; i < len(peaks); i += 3 {
+			own = append(own, peaks[i])
+		}
+		allowed := max(confirmTime, min(peakLookaheads*slowLookahead, measurePrecedent(own, load)))
+		patient, plain := newSite(slowLookahead), newSite(0)
+		if patient.timeUntilMigration(allowed+time.Second) <= allowed {
+			return
+		}
+		plain.now = plain.now.Add(allowed)
+		if d := plain.round("a"); d.To != "" {
+			t.Fatalf("no migration after %v:\n%s\nwithout a payback period:\n%s", allowed, explain(patient.last), explain(d))
 		}
 	})
 }
 
 // Two VMs peak together for half an hour each day.
-func TestPatientHostImprovesItsPlacementWhileTheDestinationIsCalm(t *testing.T) {
-	for destinationLoad, wantsMigration := range map[float64]bool{1: true, 13.8: false} {
+func TestPatientHostImprovesItsPlacementWithoutOverloadingAnother(t *testing.T) {
+	for destinationLoad, wantsMigration := range map[float64]bool{1: true, 14: true, 15.05: false} {
 		w := site("a", "b")
 		w.policy.Strategy = StrategyRelieve
 		for _, id := range []VMID{"web", "db"} {

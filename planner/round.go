@@ -34,8 +34,6 @@ type Round struct {
 	stay       Decision    // what remains if none of them leaves
 
 	completePeers func() // nil unless the round is lean
-	// confirmsOverload is true while the host waits to see whether an unexplained overload lasts.
-	confirmsOverload bool
 	// isAttended is true if an operator chooses the moment: see round_attended.go. onlyTo is the destination that is under review.
 	isAttended bool
 	onlyTo     HostID
@@ -76,7 +74,7 @@ func newRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand
 	r.State = r.State.NoteSwap(now, r.h, p)
 	r.dropObsoleteAdvice()
 	r.noteDrain()
-	r.watchOverload()
+	r.State = r.watchOverload(r.State)
 	r.recordInputs()
 	return r
 }
@@ -179,7 +177,7 @@ func (r *Round) recordInputs() {
 	r.Decision = Decision{
 		ID: r.formatText("%s-%d", h.ID, r.now.UnixNano()), At: r.now, Host: h.ID, Name: h.Name,
 		Action: ActionStay, Mode: p.Mode, Drain: h.Draining, ContentionAt: r.contentionAt(), Resource: r.outlook.Resource,
-		PeakEndsAt: r.peakEndsAt,
+		PeakEndsAt: r.peakEndsAt, ConfirmsAt: r.confirmsAt,
 	}
 	in := &r.Decision.Inputs
 	*in = Inputs{

@@ -26,9 +26,8 @@ func (a *Attended) newRound(rng *rand.Rand) *Round {
 	for i := range peers {
 		peers[i].Incoming = 0 // gossip lags behind the previous step, and the probe tells
 	}
-	state := a.State
+	state := a.State.withConfirmedOverload(a.Now)
 	state.Rest = nil
-	state.UnexplainedSince, state.UnexplainedAt = a.Now.Add(-confirmTime), a.Now
 	r := newRound(a.Now, a.Host, peers, state, a.Policy, rng, nil)
 	r.isAttended = true
 	r.CheckFailover = a.CheckFailover

@@ -59,10 +59,10 @@ type State struct {
 	IsDrained        bool      `json:"is_drained,omitempty"`
 	IsForced         bool      `json:"is_forced,omitempty"`
 	DrainRequestedAt time.Time `json:"drain_requested_at,omitzero"`
-	// UnexplainedSince and UnexplainedAt are the first and the latest round of an overload that the history does not
-	// explain, on a host with a payback period; zero: there is none.
-	UnexplainedSince time.Time `json:"unexplained_since,omitzero"`
-	UnexplainedAt    time.Time `json:"unexplained_at,omitzero"`
+	// OverloadedSince and OverloadedAt are the first and the latest round in which a host with a payback period
+	// lacked CPU; zero: it does not.
+	OverloadedSince time.Time `json:"overloaded_since,omitzero"`
+	OverloadedAt    time.Time `json:"overloaded_at,omitzero"`
 	// Swap is nil unless one is under way.
 	Swap *Swap `json:"swap,omitempty"`
 	// AdvisedVM and AdvisedHost are the migration that was last proposed to the operator.

@@ -166,7 +166,7 @@ func (r *Round) hashSituation() uint64 {
 	}
 	fmt.Fprint(h, usable, r.p.Mode, r.p.Price(), r.h.Draining, len(r.h.Leases),
 		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules, r.excess > 0,
-		r.host.IsPatient, r.peakEndsAt.Unix(), r.confirmsOverload)
+		r.host.IsPatient, r.peakEndsAt.Unix(), r.confirmsAt.Unix())
 	for _, peer := range lists.First(r.balance.emptier, 1) {
 		fmt.Fprint(h, peer.ID, peer.Use.Allocated, peer.Incoming)
 	}

@@ -53,13 +53,13 @@ func TestKnownPeakNeedsPrecedents(t *testing.T) {
 		{"two days", []int{4, 6}, 9, true},
 		{"a week ago", []int{0}, 9, true},
 		{"only yesterday", []int{6}, 9, false},
-		{"a little higher", []int{4, 6}, 10, true},
-		{"much higher", []int{4, 6}, 11, false},
+		{"a little higher", []int{4, 6}, 9.7, true},
+		{"much higher", []int{4, 6}, 10, false},
 	} {
 		h := Host{Limits: Limits{CPU: 8}, Demand: peaksOn(c.days...)}
 		h.Demand[CPU].Ahead[Present] = c.present
-		if remaining, isKnown := h.FindKnownPeak(); isKnown != c.isKnown || isKnown && remaining != time.Hour {
-			t.Errorf("%s: known is %v, for %v", c.name, isKnown, remaining)
+		if length, isKnown := h.FindKnownPeak(0); isKnown != c.isKnown || isKnown && length != time.Hour {
+			t.Errorf("%s: known is %v, for %v", c.name, isKnown, length)
 		}
 	}
 }

@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// A peak is like that of an earlier day if that came within peakShift steps of this time of day, and this one is at
-	// most similarPeak times as high.
-	peakShift   = 6
-	similarPeak = 1.2
+	// A peak is like that of an earlier day if that came within peakShift steps of this time of day, and this one is
+	// higher by at most peakTolerance of the limit.
+	peakShift     = 6
+	peakTolerance = 0.1
 	// leastPrecedents is on how many earlier days a known peak has come, unless it came a week ago.
 	leastPrecedents = 2
 )
@@ -32,17 +32,18 @@ func (h *Host) IsAtRecordLoad() bool {
 	return float64(present) > h.firstLimit(CPU) && !slices.ContainsFunc(h.Demand[CPU].History, isAsHigh)
 }
 
-// FindKnownPeak reports whether earlier days had the host's present peak of CPU demand at this time of day, and for how
-// long it then typically went on. A peak that has outlasted its precedents is not known.
-func (h *Host) FindKnownPeak() (remaining time.Duration, isKnown bool) {
+// FindKnownPeak reports whether earlier days had the host's present peak of CPU demand, which began some time ago, and
+// how long it then typically lasted.
+func (h *Host) FindKnownPeak(ago time.Duration) (length time.Duration, isKnown bool) {
 	history, limit := h.Demand[CPU].History, h.firstLimit(CPU)
-	height := max(h.Demand.At(CPU, Present), limit)
+	full, height := float32(Begins*limit), float32(h.Demand.At(CPU, Present)-peakTolerance*limit)
+	began := len(history) - int(ago/HistoryStep)
 	var lengths []int
 	hasComeAWeekAgo := false
-	for sameTime := len(history) - DaySteps; sameTime >= 0; sameTime -= DaySteps {
-		if steps := measurePeak(history, sameTime, float32(height/similarPeak), float32(limit/similarPeak)); steps > 0 {
+	for day := 1; day*DaySteps <= len(history); day++ {
+		if steps := measurePeak(history, began-day*DaySteps, full, height); steps > 0 {
 			lengths = append(lengths, steps)
-			hasComeAWeekAgo = sameTime == len(history)-HistorySteps
+			hasComeAWeekAgo = day*DaySteps == HistorySteps
 		}
 	}
 	if len(lengths) < leastPrecedents && !hasComeAWeekAgo {
@@ -52,17 +53,23 @@ func (h *Host) FindKnownPeak() (remaining time.Duration, isKnown bool) {
 	return time.Duration(lengths[len(lengths)/2]) * HistoryStep, true
 }
 
-// measurePeak finds a peak that reaches a height near a step, and returns for how many steps from that one on it stays
-// above a floor; 0 or less: there is none, or it has ended before.
-func measurePeak(history []float32, step int, height, floor float32) int {
+// measurePeak returns the length of the first peak near a step: a time in which the host was full, and reached a height.
+// Of one that had begun long before, only the rest counts. It returns 0 if there is none.
+func measurePeak(history []float32, step int, full, height float32) int {
 	first := max(0, step-peakShift)
-	peak := slices.IndexFunc(history[first:step+peakShift], func(load float32) bool { return load >= height })
-	if peak < 0 {
-		return 0
+	for begin := first; begin < step+peakShift; {
+		end := begin
+		for end < len(history) && history[end] >= full {
+			end++
+		}
+		length := end - begin
+		if begin > 0 && history[begin-1] >= full {
+			length = end - step
+		}
+		if end > begin && length > 0 && slices.Max(history[begin:end]) >= height {
+			return length
+		}
+		begin = end + 1
 	}
-	end := first + peak
-	for end < len(history) && history[end] >= floor {
-		end++
-	}
-	return end - step
+	return 0
 }

@@ -80,7 +80,7 @@ func describeObstacle(s *clusterplan.Snapshot, last planner.Decision) string {
 	switch h := &s.Host; {
 	case s.Frozen != "":
 		return s.Frozen
-	case last.Action == planner.ActionStuck:
+	case last.Action == planner.ActionStuck, last.SitsOutPeak():
 		return last.Reason
 	case h.WhyClosed() != "":
 		return "it takes no VMs: " + h.WhyClosed()

@@ -43,7 +43,8 @@ func NewSnapshot(now time.Time, h planner.Host, peers []planner.Peer, state plan
 
 // trimState keeps the part of a planner's state that a plan depends on.
 func trimState(s planner.State) planner.State {
-	return planner.State{Answers: s.Answers, Followers: s.Followers, AdvisedVM: s.AdvisedVM, AdvisedHost: s.AdvisedHost}
+	return planner.State{Answers: s.Answers, Followers: s.Followers, AdvisedVM: s.AdvisedVM, AdvisedHost: s.AdvisedHost,
+		OverloadedSince: s.OverloadedSince, OverloadedAt: s.OverloadedAt}
 }
 
 func settleMigrations(h planner.Host) planner.Host {
