@@ -89,7 +89,8 @@ func (s *source) weighOverload(since time.Time) {
 
 // watchOverload keeps track of an overload of a patient host, and suspends the payback when it must.
 func (s *source) watchOverload(state State) State {
-	if pause := s.now.Sub(state.OverloadedAt); pause > confirmTime || pause < 0 || state.OverloadedSince.After(s.now) {
+	hasPaused := s.now.Sub(state.OverloadedAt) > confirmTime && !s.isRelieving()
+	if hasPaused || state.OverloadedAt.After(s.now) || state.OverloadedSince.After(s.now) {
 		state.OverloadedSince, state.OverloadedAt = time.Time{}, time.Time{}
 	}
 	if !s.host.IsPatient {
@@ -108,6 +109,13 @@ func (s *source) watchOverload(state State) State {
 	return state
 }
 
+// isRelieving reports whether a VM is leaving or has just left. The risk leaves it out, so it hides an overload that a
+// second migration may have to end.
+func (s *source) isRelieving() bool {
+	hasJustEnded := func(m PastMigration) bool { return s.now.Sub(m.At).Abs() <= confirmTime }
+	return len(s.h.Outgoing) > 0 || slices.ContainsFunc(s.h.Learned.Recent, hasJustEnded)
+}
+
 // withConfirmedOverload returns the state of a host whose overload, if it has one, needs no further confirmation.
 func (s State) withConfirmedOverload(now time.Time) State {
 	if confirmed := now.Add(-confirmTime); s.OverloadedAt.Before(confirmed) || s.OverloadedSince.After(confirmed) {
@@ -117,13 +125,13 @@ func (s State) withConfirmedOverload(now time.Time) State {
 	return s
 }
 
-// refuseBusyDestination keeps a patient host from overloading another one. A better placement for the week can wait.
+// refuseBusyDestination keeps a patient host from filling another one. A better placement for the week can wait.
 func (s *source) refuseBusyDestination(c *candidate, dst *destination) []Refusal {
 	load := dst.host.SoonLoad(risk.CPU, &c.arriving)
-	if !s.host.IsPatient || load <= 1 {
+	if !s.host.IsPatient || load <= risk.Begins {
 		return nil
 	}
-	return []Refusal{refuse(RefuseCPU, "would be overloaded now, at %.0f %%; a better placement for the week can wait", 100*load)}
+	return []Refusal{refuse(RefuseCPU, "would be full now, at %.0f %%; a better placement for the week can wait", 100*load)}
 }
 
 // describePatience says why an overloaded host starts no migration yet; empty: its payback period is not the reason.

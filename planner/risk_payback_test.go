@@ -112,6 +112,20 @@ func TestPeakThatItsHistoryDoesNotExplainIsRelieved(t *testing.T) {
 	}
 }
 
+// The risk leaves out a VM that is being copied, so the overload seems to pause for the whole copy.
+func TestOverloadIsNotConfirmedAgainAfterAFirstMigration(t *testing.T) {
+	w := newWellPlacedSite(slowLookahead, 45*time.Minute)
+	w.timeUntilMigration(time.Hour)
+	a := w.hosts["a"]
+	for a.Outgoing = []VMID{w.last.VM}; w.now.Before(epoch.Add(7 * time.Minute)); w.now = w.now.Add(10 * time.Second) {
+		w.round("a")
+	}
+	a.Outgoing, a.Learned = nil, a.Learned.Note(MigrationResult{At: w.now, VM: "other", To: "b", OK: true})
+	if d := w.round("a"); d.To == "" {
+		t.Errorf("the host is still overloaded after a copy of five minutes:\n%s", explain(d))
+	}
+}
+
 // measurePrecedent returns for how long a host of 16 cores is full each day within half an hour of now, if it then comes
 // within a tenth of its cores of a load.
 func measurePrecedent(peaks []dailyPeak, load float64) (longest time.Duration) {
@@ -175,8 +189,8 @@ func TestPaybackDelaysNoReliefForLong(t *testing.T) {
 }
 
 // Two VMs peak together for half an hour each day.
-func TestPatientHostImprovesItsPlacementWithoutOverloadingAnother(t *testing.T) {
-	for destinationLoad, wantsMigration := range map[float64]bool{1: true, 14: true, 15.05: false} {
+func TestPatientHostImprovesItsPlacementWithoutFillingAnother(t *testing.T) {
+	for destinationLoad, wantsMigration := range map[float64]bool{1: true, 13.8: true, 14.2: false} {
 		w := site("a", "b")
 		w.policy.Strategy = StrategyRelieve
 		for _, id := range []VMID{"web", "db"} {

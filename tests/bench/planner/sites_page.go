@@ -29,7 +29,8 @@ func (r *results) siteSections() []section {
 		{"Unexplained overloads", "On the recurring and mixed sites, in the searched placement, some VMs of one host need more for two hours, " +
 			"at once or after a ramp of 20 minutes. " +
 			"The host then needs 110 to 140 % of its cores, at a time of day at which it was never full, and the cluster has capacity. " +
-			"It is relieved once the mean demand of the next five minutes fits. The delay is headroom's time less the reference's.", r.formatReliefs()},
+			"It is relieved once the mean demand of the next five minutes fits. The delay is headroom's time less the reference's. " +
+			"Relief often takes several migrations, so one other choice shifts it by many minutes, in either direction.", r.formatReliefs()},
 		{"What history and forecasts are worth", "The loss of headroom without a part of its knowledge, divided by its loss with all of it, in two timings.",
 			r.formatAblations()},
 		{"Sites", "Lost core-seconds / migrations, as means over the timings.", r.formatSites()},
