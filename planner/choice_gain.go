@@ -182,7 +182,7 @@ func (s *source) isShortLater() bool {
 	return false
 }
 
-// leastGainPrices times the price of a migration is the least gain against contention that nothing forecasts: smaller
+// leastGainPrices times the price of a migration is the least gain against CPU contention that nothing forecasts: smaller
 // gains seldom come true. A host with fewer cores needs one price for each.
 const leastGainPrices = 10
 
@@ -190,7 +190,8 @@ const leastGainPrices = 10
 func (s *source) leastGain(cause Cause) CoreSeconds {
 	cores, horizon := s.host.Limits[risk.CPU], min(time.Hour, s.h.forecastHorizon(s.loads.grid))
 	least := max(s.p.Price(), s.wishes.minGain, CoreSeconds(s.wishes.minGainShare*cores*horizon.Seconds()))
-	if cause != CauseContention || s.wishes.hasLeastGain || s.expectsShortage {
+	isForCPU := cause == CauseContention && s.total.MainResource() == risk.CPU
+	if !isForCPU || s.wishes.hasLeastGain || s.expectsShortage {
 		return least
 	}
 	return max(least, s.p.Price()*CoreSeconds(min(leastGainPrices, cores)))

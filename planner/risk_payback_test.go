@@ -244,6 +244,23 @@ func TestNoMigrationForATrifle(t *testing.T) {
 	}
 }
 
+// A little too much memory already makes a host swap, so even a small risk of it is no trifle.
+func TestSmallRiskOfSwappingIsWorthAMigration(t *testing.T) {
+	w := site("a", "b")
+	w.policy.Strategy, w.hosts["a"].MemoryPressure = StrategyRelieve, true
+	limit := w.hosts["a"].limits()[risk.Memory]
+	for _, id := range []VMID{"web", "db"} {
+		vm := w.put("a", id, 0.1, 1)
+		vm.Mem = demandShape{level: 1024, spread: 1}.forecast()
+		seen := &vm.Observed.Mem
+		seen.Past, seen.PastUntil = make([]float32, 8), w.now
+		seen.Past[0] = float32(limit / 2 * 1.002)
+	}
+	if d := w.round("a"); d.To == "" || d.Inputs.Risk >= leastGainPrices*w.policy.Price() {
+		t.Errorf("want a migration for a risk below %d times the price, which is %v:\n%s", leastGainPrices, d.Inputs.Risk, explain(d))
+	}
+}
+
 // A rise of 1 core in two minutes would overload the host before a slow copy has ended, if it went on.
 func TestOnlyARiseThatHasLastedIsExtrapolated(t *testing.T) {
 	for lastStep, wantsMigration := range map[float32]bool{5: false, 7: true} {
