@@ -158,7 +158,7 @@ bench-mesh: ## check the migration protocol in a model and in simulated clusters
 	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000}
 
 TRACES ?= $(HEADROOM_TRACES)
-bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes tests/bench/results/planner.md (ARGS='-only hbal' for a part)
+bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes tests/bench/results/planner.md (ARGS='-only sites -tuning' for a part)
 	@$(GO) run ./tests/bench/planner -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/planner.md)
 
 bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes tests/bench/results/replay.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)
