@@ -44,7 +44,7 @@ type sweptCommand struct {
 // swept with the arguments of their usage line.
 var sweptCommands = map[string]sweptCommand{
 	"agent":           {args: "--config CONFIG", isEndless: true},
-	"approve":         {args: "VM", failsWith: "advice or planned migration"},
+	"approve":         {args: "VM", failsWith: "advice or approval request"},
 	"backtest":        {args: "FILE", calculates: true},
 	"cert ca":         {args: "--dir NEW"},
 	"cert host":       {args: "--dir CA --out NEW --id 0123456789abcdef0123456789abcdef"},
@@ -75,7 +75,7 @@ var sweptCommands = map[string]sweptCommand{
 	"orphans resume":  {args: "VM --evidence off", failsWith: "not found"},
 	"place":           {args: "new --vcpus 1 --memory 64M"},
 	"power off":       {args: "--config CONFIG", failsWith: "has not asked"}, // CONFIG does not allow it, and there is no systemctl
-	"reject":          {args: "VM", failsWith: "advice or planned migration"},
+	"reject":          {args: "VM", failsWith: "advice or approval request"},
 	"renew":           {args: "--dir CA --host AGENT"},
 	"reserve":         {args: "launch --cores 0.01 --for 1h"},
 	"revoke":          {args: "hv9 --dir CA --host AGENT", failsWith: "hv9"},
