@@ -35,7 +35,8 @@ func OfDecision(d *planner.Decision, to string) string {
 		return fmt.Sprintf("No migration: %s sits out a peak that it also had at this time on earlier days. It should end at about %s.",
 			host, d.PeakEndsAt.UTC().Format("15:04 MST"))
 	case !d.ConfirmsAt.IsZero():
-		return fmt.Sprintf("No migration yet: copies are slow, so %s acts only if its overload lasts until %s.", host, d.ConfirmsAt.UTC().Format("15:04:05 MST"))
+		return fmt.Sprintf("No migration yet: copies are slow, so %s acts only if its overload lasts until %s.",
+			host, d.ConfirmsAt.UTC().Format("15:04:05 MST"))
 	case d.Inputs.Pressure >= 1:
 		return fmt.Sprintf("No migration would gain more than it costs, although %s.", describeLoad(d))
 	}
