@@ -162,7 +162,7 @@ func (s *search) conclude() Conclusion {
 			c.duty, c.violation = CauseRule, c.apart
 		}
 		d.Inputs, d.Foreseen, d.ContentionAt, d.Resource = s.stay.Inputs, false, s.stay.ContentionAt, s.stay.Resource
-		s.propose(&d, c, &best.Evaluation)
+		s.proposeMigration(&d, c, &best.Evaluation)
 	}
 	out := d.chooseOption(slices.DeleteFunc(slices.Clone(s.options), func(o option) bool { return o.c != c }), s.p)
 	out.lessons = learnt

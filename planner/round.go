@@ -265,7 +265,7 @@ func (r *Round) proposeBest(all []candidate) {
 	if r.wishes.jitter > 0 {
 		d.Delay = time.Duration(r.rng.Int64N(int64(r.wishes.jitter)))
 	}
-	r.propose(d, &r.candidates[0], &r.candidates[0].Evaluation)
+	r.proposeMigration(d, &r.candidates[0], &r.candidates[0].Evaluation)
 }
 
 // recordStaying sets the action and the reason for the case that no VM leaves. The host is stuck
@@ -315,8 +315,8 @@ func (r *Round) recordStaying(all []candidate) {
 	}
 }
 
-// propose makes d the decision to move a candidate.
-func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) {
+// proposeMigration makes d the decision to move a candidate.
+func (r *Round) proposeMigration(d *Decision, c *candidate, e *Evaluation) {
 	need := r.needOf(c, c.vms[0])
 	d.VM, d.VMName, d.Need = c.VM, c.Name, &need
 	d.Cause = cmp.Or(c.duty, e.causeOfGain())

@@ -39,8 +39,8 @@ type change struct {
 	evenWeight float32
 }
 
-// sum returns how the weighted contention changes if more is added to there. The last values of both belong together.
-func (c *change) sum(there, more []float32) (sum float64) {
+// sumScenarios returns how the weighted contention changes if more is added to there. The last values of both belong together.
+func (c *change) sumScenarios(there, more []float32) (sum float64) {
 	if c.before == c.after && len(there) > len(more) {
 		there = there[len(there)-len(more):]
 	}
@@ -66,7 +66,7 @@ func (c *change) sumAligned(there, more, weights []float32) (sum float64) {
 	return sum
 }
 
-// sumSteps is sum for a departure. It looks only at some steps of there.
+// sumSteps is sumScenarios for a departure. It looks only at some steps of there.
 func (c *change) sumSteps(there, less []float32, steps []int32) (sum float64) {
 	before, after, even := c.before, c.after, c.evenWeight
 	weights, lacking := c.weights[len(c.weights)-len(there):], len(there)-len(less)

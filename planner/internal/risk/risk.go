@@ -227,16 +227,16 @@ func (h *Host) changeOfRisk(d *Demand, sign float32, busy *Busy) (out Risk) {
 func (h *Host) addChange(out *Risk, r Resource, limit float64, more *Series, sign float32, busy *Busy) {
 	there, edge, share := &h.Demand[r], newHinge(limit, softness), h.ordinaryShare(r)
 	ahead := change{before: edge, after: edge, sign: sign, weights: aheadWeights[:FirstFar]}
-	soon := ahead.sum(soonOf(there.Ahead), soonOf(more.Ahead))
+	soon := ahead.sumScenarios(soonOf(there.Ahead), soonOf(more.Ahead))
 	ahead.weights = aheadWeights
-	later := ahead.sum(farOf(there.Ahead), farOf(more.Ahead))
+	later := ahead.sumScenarios(farOf(there.Ahead), farOf(more.Ahead))
 
 	history := newHistoryChange(limit, there, more, sign)
 	history.evenWeight = h.paybackWeight(r) / float32(share) // share is applied to the sum, and must not lower it
 	if busy != nil {
 		later += history.sumSteps(there.History, more.History, busy.steps[r])
 	} else {
-		later += history.sum(there.History, more.History)
+		later += history.sumScenarios(there.History, more.History)
 	}
 
 	cores := share * h.Limits[CPU] / h.Limits[r]

@@ -44,7 +44,7 @@ func TestHarness(t *testing.T) {
 				t.Fatal(err)
 			}
 			lost += overload.Relieve(Options{Timing: seed}).Lost
-			unrelieved += workload.SumExcess(overload.site.ListLoads(nil)[overload.host], overload.cores())
+			unrelieved += workload.SumExcess(overload.site.ListLoads(nil)[overload.host], overload.hostCores())
 		}
 		if lost > 0.75*unrelieved { // the site is tight, and a copy takes five minutes
 			t.Errorf("%.0f core-seconds are lost, and %.0f without migrations", lost, unrelieved)

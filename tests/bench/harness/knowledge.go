@@ -43,14 +43,14 @@ type vmKnowledge struct {
 // quantiles are predict.Quantiles in half the memory.
 type quantiles [len(predict.Levels)]float32
 
-func narrow(q predict.Quantiles) (out quantiles) {
+func packQuantiles(q predict.Quantiles) (out quantiles) {
 	for i, value := range q {
 		out[i] = float32(value)
 	}
 	return out
 }
 
-func (q *quantiles) widen() (out predict.Quantiles) {
+func (q *quantiles) unpack() (out predict.Quantiles) {
 	for i, value := range q {
 		out[i] = float64(value)
 	}
@@ -116,9 +116,9 @@ func (k *vmKnowledge) learnFar(means []float64) error {
 	for step, mean := range means {
 		if step >= workload.HistorySteps && step%stepsPerFar == 0 {
 			f := forecaster.ForecastWithoutMembers()
-			far := farForecast{IsReady: f.Ready, Peak: narrow(f.Peak)}
+			far := farForecast{IsReady: f.Ready, Peak: packQuantiles(f.Peak)}
 			for _, q := range f.Steps {
-				far.Steps = append(far.Steps, narrow(q))
+				far.Steps = append(far.Steps, packQuantiles(q))
 			}
 			k.Far = append(k.Far, far)
 		}
@@ -139,8 +139,8 @@ func (k *vmKnowledge) learnNear(demand []float32) error {
 		now, f := surges.Present(), forecaster.ForecastWithoutMembers()
 		m := moment{Demand: float32(now.Demand), BurstSize: float32(now.BurstSize), IsBurst: now.Burst}
 		if f.Ready {
-			m.HasForecast, m.Rise, m.Peak = true, float32(f.Rise), narrow(f.Peak)
-			m.Halfway, m.Last = narrow(f.Steps[nearSteps/2-1]), narrow(f.Steps[nearSteps-1])
+			m.HasForecast, m.Rise, m.Peak = true, float32(f.Rise), packQuantiles(f.Peak)
+			m.Halfway, m.Last = packQuantiles(f.Steps[nearSteps/2-1]), packQuantiles(f.Steps[nearSteps-1])
 		}
 		k.Moments = append(k.Moments, m)
 		for _, cores := range seconds {

@@ -49,7 +49,7 @@ func DrawOverload(s *workload.Site, known Knowledge, seed uint64) (*Overload, er
 		}
 		raised := o.raiseDemand(leastLoad+(mostLoad-leastLoad)*random.Float64(), random)
 		if o.isLastingAndAvoidable() {
-			return o, o.learn(raised)
+			return o, o.relearnVMs(raised)
 		}
 	}
 	return nil, errors.New("no overload of " + s.Recipe.Name + " lasts and can be relieved")
@@ -67,7 +67,7 @@ func cutOverload(s *workload.Site, known Knowledge, step int) *Overload {
 	return o
 }
 
-func (o *Overload) cores() float64 { return float64(o.site.Hosts[o.host].PEs) }
+func (o *Overload) hostCores() float64 { return float64(o.site.Hosts[o.host].PEs) }
 
 func (o *Overload) isExplained() bool {
 	for day := range 7 {
@@ -79,7 +79,7 @@ func (o *Overload) isExplained() bool {
 					load += o.known[vm].Levels[step]
 				}
 			}
-			if float64(load) > o.cores() {
+			if float64(load) > o.hostCores() {
 				return true
 			}
 		}
@@ -94,7 +94,7 @@ func meanOfStep(seconds []float32, step int) float64 {
 
 // raiseDemand adds demand to random VMs of the host, until that has a load after the ramp. It returns these VMs.
 func (o *Overload) raiseDemand(load float64, random *rand.Rand) (raised []int) {
-	lacking := load*o.cores() - meanOfStep(o.site.ListLoads(nil)[o.host], o.ramp)
+	lacking := load*o.hostCores() - meanOfStep(o.site.ListLoads(nil)[o.host], o.ramp)
 	for _, vm := range random.Perm(len(o.known)) {
 		vcpus := float64(o.site.VMs[vm].VCPUs)
 		more := min(lacking, vcpus-meanOfStep(o.site.Demand[vm], o.ramp))
@@ -121,15 +121,15 @@ func (o *Overload) isLastingAndAvoidable() bool {
 		for _, seconds := range loads {
 			total += meanOfStep(seconds, step)
 		}
-		if meanOfStep(loads[o.host], step) < lastingLoad*o.cores() || total > maxClusterLoad*o.site.CountCores() {
+		if meanOfStep(loads[o.host], step) < lastingLoad*o.hostCores() || total > maxClusterLoad*o.site.CountCores() {
 			return false
 		}
 	}
 	return true
 }
 
-// learn replaces the knowledge of some VMs. Their far forecasts do not learn of the overload.
-func (o *Overload) learn(vms []int) error {
+// relearnVMs replaces the knowledge of some VMs. Their far forecasts do not learn of the overload.
+func (o *Overload) relearnVMs(vms []int) error {
 	for _, vm := range vms {
 		k := &o.known[vm]
 		if err := k.learnNear(o.site.Demand[vm]); err != nil {
@@ -166,7 +166,7 @@ func (o *Overload) Relieve(options Options) Relief {
 		r.Lost += workload.SumExcess(seconds[options.From:], float64(o.site.Hosts[host].PEs))
 	}
 	for rest := loads[o.host][options.From+o.ramp*workload.StepSeconds:]; len(rest) >= workload.StepSeconds; rest = rest[roundSeconds:] {
-		if workload.SumExcess(rest[:workload.StepSeconds], 0) <= o.cores()*workload.StepSeconds {
+		if workload.SumExcess(rest[:workload.StepSeconds], 0) <= o.hostCores()*workload.StepSeconds {
 			break
 		}
 		r.Seconds += roundSeconds

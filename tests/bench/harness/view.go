@@ -54,8 +54,8 @@ func (c *cluster) refreshPresent(vm *vmState, m *moment) {
 	vm.near = [2]predict.Quantiles{steady, steady}
 	vm.CPU = predict.Forecast{Ready: true, Step: nearSteps / 2 * roundSeconds * time.Second, Steps: vm.near[:], Peak: steady}
 	if m.HasForecast && c.Without&simulate.NearForecast == 0 {
-		vm.near = [2]predict.Quantiles{m.Halfway.widen(), m.Last.widen()}
-		vm.CPU.Peak, vm.CPU.Rise = m.Peak.widen(), float64(m.Rise)
+		vm.near = [2]predict.Quantiles{m.Halfway.unpack(), m.Last.unpack()}
+		vm.CPU.Peak, vm.CPU.Rise = m.Peak.unpack(), float64(m.Rise)
 	}
 }
 
@@ -70,15 +70,15 @@ func (c *cluster) refreshHistory(vm *vmState, known *vmKnowledge) {
 		seen.BurstVariance = known.BurstVariances[step]
 	}
 	if far := step / stepsPerFar; far != vm.far && c.Without&simulate.FarForecast == 0 {
-		vm.far, vm.Far.CPU = far, known.Far[far].widen()
+		vm.far, vm.Far.CPU = far, known.Far[far].unpack()
 	}
 	seen.Summarise(&vm.Far.CPU)
 }
 
-func (f *farForecast) widen() predict.Forecast {
-	out := predict.Forecast{Ready: f.IsReady, Step: predict.NextDayStep, Peak: f.Peak.widen(), Steps: make([]predict.Quantiles, len(f.Steps))}
+func (f *farForecast) unpack() predict.Forecast {
+	out := predict.Forecast{Ready: f.IsReady, Step: predict.NextDayStep, Peak: f.Peak.unpack(), Steps: make([]predict.Quantiles, len(f.Steps))}
 	for i := range f.Steps {
-		out.Steps[i] = f.Steps[i].widen()
+		out.Steps[i] = f.Steps[i].unpack()
 	}
 	return out
 }

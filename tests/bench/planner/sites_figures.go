@@ -81,7 +81,7 @@ func (of scores) migrationsPerVMDay(s *siteResult) (all []float64) {
 	return all
 }
 
-func one(*siteResult) []float64 { return slices.Repeat([]float64{1}, timings) }
+func unitDivisor(*siteResult) []float64 { return slices.Repeat([]float64{1}, timings) }
 
 // estimate is a geometric mean over sites of their means over the timings, with the range of the single timings.
 type estimate struct{ mean, least, most float64 }
@@ -90,7 +90,7 @@ func (e estimate) String() string {
 	return fmt.Sprintf("%s (%s to %s)", report.FormatRatio(e.mean), report.FormatRatio(e.least), report.FormatRatio(e.most))
 }
 
-func average(values []float64) (mean float64) {
+func meanOrZero(values []float64) (mean float64) {
 	for _, value := range values {
 		mean += value / float64(len(values))
 	}
@@ -103,7 +103,7 @@ func estimateRatio(sites []*siteResult, ours, theirs series) estimate {
 	geometricMean := func(first, end int) float64 {
 		sum := 0.0
 		for _, s := range sites {
-			sum += math.Log(average(ours(s)[first:end]) / average(theirs(s)[first:end]))
+			sum += math.Log(meanOrZero(ours(s)[first:end]) / meanOrZero(theirs(s)[first:end]))
 		}
 		return math.Exp(sum / float64(len(sites)))
 	}
@@ -131,7 +131,7 @@ func findBestBaseline(sites []*siteResult) string {
 			return !ok
 		})
 	})
-	lossOf := func(name string) float64 { return estimateRatio(sites, ofBaseline(name).losses, one).mean }
+	lossOf := func(name string) float64 { return estimateRatio(sites, ofBaseline(name).losses, unitDivisor).mean }
 	return slices.MinFunc(names, func(a, b string) int { return cmp.Compare(lossOf(a), lossOf(b)) })
 }
 
@@ -173,7 +173,7 @@ func countOutliers(delays []float64) (early, late float64) {
 func computeSiteFigures(all []*siteResult) (f siteFigures) {
 	if sites := selectSet(all, recurringSet); len(sites) > 0 {
 		f.RecurringBaseline = new(compareLosses(sites, ofPlanner, ofBaseline(findBestBaseline(sites))).mean)
-		f.RecurringMigrations = new(estimateRatio(sites, scores(ofPlanner).migrationsPerVMDay, one).mean)
+		f.RecurringMigrations = new(estimateRatio(sites, scores(ofPlanner).migrationsPerVMDay, unitDivisor).mean)
 		f.RecurringOracle = new(compareLosses(sites, ofPlanner, ofOracle).mean)
 	}
 	if sites := selectSet(all, fastSet); len(sites) > 0 {

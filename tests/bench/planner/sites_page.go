@@ -74,7 +74,7 @@ const migrationsHeader = "| set | sites | headroom | total | reference | headroo
 	"| --- | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n"
 
 func formatMigrations(sites []*siteResult) string {
-	rateOf := func(policy scores) estimate { return estimateRatio(sites, policy.migrationsPerVMDay, one) }
+	rateOf := func(policy scores) estimate { return estimateRatio(sites, policy.migrationsPerVMDay, unitDivisor) }
 	var migrations, vmDays, lasting, lastingBefore float64
 	for _, s := range sites {
 		for timing, run := range s.current.Timings {
@@ -108,7 +108,7 @@ func (r *results) formatReliefs() string {
 		}
 		early, late := countOutliers(delays)
 		fmt.Fprintf(&b, "| %s | %d | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f | %.2f |\n", name, len(delays), report.MedianOrZero(seconds),
-			slices.Min(delays), report.MedianOrZero(delays), average(delays), slices.Max(delays), early, late, lost/max(1, lostBefore))
+			slices.Min(delays), report.MedianOrZero(delays), meanOrZero(delays), slices.Max(delays), early, late, lost/max(1, lostBefore))
 	}
 	addRow("all", r.sites)
 	addRow("held out", selectHeldOut(r.sites))
@@ -176,5 +176,5 @@ func (s *siteResult) formatMean(policy scores) string {
 		lost = append(lost, score.Lost)
 		migrations = append(migrations, float64(score.Migrations))
 	}
-	return fmt.Sprintf("%s / %.0f", formatThousands(average(lost)), average(migrations))
+	return fmt.Sprintf("%s / %.0f", formatThousands(meanOrZero(lost)), meanOrZero(migrations))
 }

@@ -63,10 +63,7 @@ func showRecurringSites(page *report.Page, results []*recurringResult) recurring
 		sum.None.Add(r.None)
 		sum.Agents.Add(r.Agents)
 		sum.Oracle.Add(r.Oracle)
-		for i, b := range r.Baselines {
-			sum.Baselines[i].Name = b.Name
-			sum.Baselines[i].Add(b.Score)
-		}
+		addBaselines(sum.Baselines, r.Baselines)
 	}
 	best := findBestBaseline(sum.Baselines)
 	var table strings.Builder

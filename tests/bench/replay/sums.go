@@ -20,6 +20,14 @@ type sumFigures struct {
 	SmallFixedContention *float64 `json:"small_hosts_fixed_ratio"`
 }
 
+// addBaselines adds the scores of one site to sums, which has the same baselines in the same order.
+func addBaselines(sums, site []baseline) {
+	for i, b := range site {
+		sums[i].Name = b.Name
+		sums[i].Add(b.Score)
+	}
+}
+
 func (a *audit) add(other audit) {
 	a.Score.Add(other.Score)
 	a.SlowMinutes += other.SlowMinutes
@@ -40,10 +48,7 @@ func sumResults(results []*result, roles ...workload.Role) (sum *result) {
 		sum.None.add(r.None)
 		sum.Agents.add(r.Agents)
 		sum.Fixed.add(r.Fixed)
-		for i, b := range r.Baselines {
-			sum.Baselines[i].Name = b.Name
-			sum.Baselines[i].Add(b.Score)
-		}
+		addBaselines(sum.Baselines, r.Baselines)
 	}
 	return sum
 }

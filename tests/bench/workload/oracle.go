@@ -29,7 +29,7 @@ func (s *Site) PlayOracle() (migrations []Migration) {
 	o := s.newOracle()
 	for now := oracleInterval / 2; now < len(o.loads[0]); now += oracleInterval {
 		for m, ok := o.findBest(now); ok; m, ok = o.findBest(now) {
-			o.apply(m)
+			o.applyMigration(m)
 			migrations = append(migrations, m)
 		}
 	}
@@ -123,7 +123,7 @@ func (o *oracle) sumHarm(m Migration, now, end int, limit float32) (sum float32)
 	return sum
 }
 
-func (o *oracle) apply(m Migration) {
+func (o *oracle) applyMigration(m Migration) {
 	arrival := arrivalStep(m)
 	addSeries(o.loads[m.From][arrival:], o.demand[m.VM][arrival:], -1)
 	addSeries(o.loads[m.To][arrival:], o.demand[m.VM][arrival:], 1)

@@ -42,7 +42,7 @@ func (r Recipe) cutVMs(trace []simulate.VM) []recordedVM {
 		}
 		peak := float64(slices.Max(demand[HistorySteps:])) * float64(vm.VCPUs)
 		if r.Recurs() && r.hasRecurred(vm.Demand[:begin]) {
-			shaped := simulate.VM{VCPUs: recurringVCPUs, Memory: recurringMemory, Demand: rescale(demand)}
+			shaped := simulate.VM{VCPUs: recurringVCPUs, Memory: recurringMemory, Demand: rescaleDemand(demand)}
 			vms[i] = recordedVM{VM: shaped, isSuitable: peak >= minRecurringPeak, recurs: true}
 			continue
 		}
@@ -70,7 +70,7 @@ func correlateHalfHours(demand []float32, days int) float64 {
 	return stat.Correlation(sums[lag:], sums[:len(sums)-lag], nil)
 }
 
-func rescale(demand []float32) []float32 {
+func rescaleDemand(demand []float32) []float32 {
 	usualPeak := slices.Sorted(slices.Values(demand[:HistorySteps]))[HistorySteps*995/1000]
 	for step := range demand {
 		demand[step] = min(maxRecurringShare, usualPeakShare*demand[step]/usualPeak)
