@@ -42,6 +42,8 @@ type loop struct {
 	lookahead    time.Duration       // likewise
 	decidedAt    time.Time
 	proposing    bool // the candidates of a decision are being probed
+	// heldChanges of state wait for the conclusion of that decision.
+	heldChanges []stateChange
 }
 
 // runLoop samples the VMs and plans until ctx ends.
@@ -156,7 +158,7 @@ func (l *loop) applyMigrationUpdate(ctx context.Context, u migration.Update) {
 func (l *loop) learnFromMigration(u migration.Update) {
 	if u.Done == nil {
 		if u.State == string(negotiate.SourceMigrating) {
-			l.state = l.state.NoteStarted() // also if an operator started it
+			l.changeState(planner.State.NoteStarted) // also if an operator started it
 			l.a.cluster.SendKnowledge(u.Peer, u.VM, l.vms.Models(string(u.VM)))
 		}
 		return
@@ -181,7 +183,9 @@ func (l *loop) learnFromMigration(u migration.Update) {
 	}
 	switch u.Done.Outcome {
 	case negotiate.OutcomeRefused:
-		l.state = l.state.NoteRefused(now, result.VM, refusingHosts(u.Done), l.a.policy())
+		l.changeState(func(s planner.State) planner.State {
+			return s.NoteRefused(now, result.VM, refusingHosts(u.Done), l.a.policy())
+		})
 	default:
 		l.noteResult(result)
 	}

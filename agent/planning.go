@@ -148,7 +148,6 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 
 // finishProposal records what came of a decision whose candidates were probed.
 func (l *loop) finishProposal(p proposal) {
-	l.proposing = false
 	a, d, now := l.a, &p.Decision, time.Now()
 	if p.err != nil {
 		d.Reason += records.NotStarted + p.err.Error()
@@ -158,7 +157,7 @@ func (l *loop) finishProposal(p proposal) {
 		a.publish("approval-wanted", string(d.VM), fmt.Sprintf("decision %s: %s to %s %s",
 			records.ShortID(d.ID), d.VMName, a.cluster.HostName(d.To), d.Reason))
 	}
-	l.state = l.state.NoteConclusion(now, p.Conclusion, a.policy())
+	l.endProposing(now, p.Conclusion, a.policy())
 	if !p.started {
 		return
 	}
@@ -167,6 +166,29 @@ func (l *loop) finishProposal(p proposal) {
 	}
 	l.outcomes.Expect(*d, now, l.vms.TotalUnserved())
 	a.publish("decision", string(d.VM), "move "+d.VMName+" to "+a.cluster.HostName(d.To)+": "+d.Reason)
+}
+
+// stateChange is what the start or the refusal of a migration does to the planner's state.
+type stateChange func(planner.State) planner.State
+
+// changeState applies a change, but not before the conclusion of a decision that is being probed.
+// The driver can report on that decision's migration first, and the conclusion would then undo the change.
+func (l *loop) changeState(change stateChange) {
+	if l.proposing {
+		l.heldChanges = append(l.heldChanges, change)
+		return
+	}
+	l.state = change(l.state)
+}
+
+// endProposing applies a conclusion to the planner's state, and then the changes that have waited for it.
+func (l *loop) endProposing(now time.Time, c planner.Conclusion, policy planner.Policy) {
+	l.state = l.state.NoteConclusion(now, c, policy)
+	for _, change := range l.heldChanges {
+		l.state = change(l.state)
+	}
+	l.heldChanges = nil
+	l.proposing = false
 }
 
 // recordDecision keeps a decision, and reports whether its result differs from that of
