@@ -42,7 +42,7 @@ func (p historyPart) listNames() (names []string) {
 // playHistories plays random histories, and then shrinks and prints those that have failed.
 func (b *benchmark) playHistories(ctx context.Context, part historyPart) error {
 	names := part.listNames()
-	if !slices.ContainsFunc(names, b.isDue) {
+	if !slices.ContainsFunc(names, b.results.IsDue) {
 		return nil
 	}
 	sites, err := storage.StartSites(ctx, b.program, historyLanes)
@@ -63,7 +63,7 @@ func (b *benchmark) playHistories(ctx context.Context, part historyPart) error {
 	}
 	err = group.Wait()
 
-	shrinkCtx, cancel := context.WithTimeout(ctx, min(shrinkLimit, b.limit-time.Since(b.begun)))
+	shrinkCtx, cancel := context.WithTimeout(ctx, min(shrinkLimit, b.results.TimeLeft()))
 	defer cancel()
 	for i, result := range played {
 		if result.Err != nil && ctx.Err() == nil {

@@ -13,7 +13,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -44,23 +43,17 @@ var labParts = []labPart{
 
 type benchmark struct {
 	program, logDir           string
-	match                     regexp.Regexp
 	sequences, guestSequences int
-	limit                     time.Duration
-
-	begun   time.Time
-	results results
+	results                   *results
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
 
 func runBenchmark() {
-	b := benchmark{begun: time.Now()}
+	b := benchmark{results: newResults()}
 	flag.StringVar(&b.program, "bin", "bin/headroom", "the headroom `program`")
-	flag.TextVar(&b.match, "match", regexp.MustCompile(""), "play only the cases whose name matches this regular `expression`")
 	flag.StringVar(&b.logDir, "logs", "", "keep the agents' logs in this `directory`")
-	flag.StringVar(&b.results.file, "out", "", "add the results to this `file`, and play only the cases that are missing or failed there")
-	flag.DurationVar(&b.limit, "limit", 24*time.Hour, "begin no case after this time")
+	b.results.DefineFlags()
 	flag.IntVar(&b.sequences, "sequences", 40, "the `number` of random storage histories")
 	flag.IntVar(&b.guestSequences, "guest-sequences", 26, "the `number` of random guest histories")
 	var names []string
@@ -75,13 +68,12 @@ func runBenchmark() {
 
 func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, error) {
 	names := b.listCaseNames()
-	if !slices.ContainsFunc(names, b.match.MatchString) {
-		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/drain.md lists them", &b.match)
+	if !slices.ContainsFunc(names, b.results.Match.MatchString) {
+		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/drain.md lists them", &b.results.Match)
 	}
-	if err := b.results.load(); err != nil {
+	if err := b.results.Load(run.Page); err != nil {
 		return figures{}, err
 	}
-	run.Page.AddEarlierRuns(b.results.earlierRuns)
 
 	sites := &sitePool{program: b.program, logDir: b.logDir}
 	for _, part := range labParts {
@@ -98,9 +90,9 @@ func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, erro
 		})
 	})
 
-	f := sumOutcomes(b.results.outcomes)
-	err := errors.Join(stopErr, b.results.addRun(time.Since(b.begun)), b.results.checkPassed())
-	run.LacksSections = slices.ContainsFunc(names, b.results.isOpen)
+	f := sumOutcomes(b.results.ByName())
+	err := errors.Join(stopErr, b.results.EndRun(), b.results.checkPassed())
+	run.LacksSections = slices.ContainsFunc(names, b.results.IsOpen)
 	if run.LacksSections || err != nil {
 		return f, err
 	}
@@ -124,13 +116,9 @@ func (b *benchmark) listCaseNames() []string {
 	return names
 }
 
-func (b *benchmark) isDue(name string) bool {
-	return b.match.MatchString(name) && b.results.isOpen(name) && time.Since(b.begun) < b.limit
-}
-
 // playIfDue records the outcome of a case, unless it is interrupted. play returns an error if it cannot begin.
 func (b *benchmark) playIfDue(ctx context.Context, name string, play func() (outcome, error)) error {
-	if !b.isDue(name) || ctx.Err() != nil {
+	if !b.results.IsDue(name) || ctx.Err() != nil {
 		return nil
 	}
 	begun := time.Now()
@@ -140,7 +128,7 @@ func (b *benchmark) playIfDue(ctx context.Context, name string, play func() (out
 	}
 	played.Name = name
 	played.Seconds = int(time.Since(begun).Seconds())
-	return b.results.add(played)
+	return b.results.addOutcome(played)
 }
 
 // playPart plays the cases that can run concurrently, and then the others one by one.

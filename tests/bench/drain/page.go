@@ -72,7 +72,7 @@ func (b *benchmark) fillPage(page *report.Page, f *figures) {
 		"| sequences | steps | migrations | deletions |\n| --: | --: | --: | --: |\n| %d | %d | %d | %d |\n",
 		f.StorageSequences, f.StorageSteps, f.StorageMigrations, f.StorageDeletions))
 	page.AddSection("Guest histories", guestsSummary, f.formatKinds())
-	page.AddSection("Drain and link speed", linkSummary, b.results.find(linkPart).Links.Table)
+	page.AddSection("Drain and link speed", linkSummary, b.results.ByName()[linkPart].Links.Table)
 	page.ShowSection("Figures", "The last line of the output has these as JSON.", f.formatTable())
 }
 
@@ -80,7 +80,7 @@ func (b *benchmark) formatOutcomes(scenarios []scenario) string {
 	var table strings.Builder
 	table.WriteString("| case | situation | outcome |\n| --- | --- | --- |\n")
 	for _, c := range scenarios {
-		text := b.results.find(c.name).String()
+		text := b.results.ByName()[c.name].String()
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", c.name, c.description, strings.ReplaceAll(text, "|", `\|`))
 	}
 	return table.String()

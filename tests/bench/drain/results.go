@@ -1,17 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
-	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 	"headroom/tests/storage"
 )
 
@@ -53,62 +49,27 @@ func (o *outcome) String() string {
 	return joinLines(text)
 }
 
-// entry is a line of the results file: a case, or the duration of a run.
-type entry struct {
-	Case *outcome      `json:",omitzero"`
-	Run  time.Duration `json:",omitzero"`
+// mayRepeat reports whether the case could not be played to its end. No later run can erase a loss, a harm or a broken dry run.
+func (o *outcome) mayRepeat() bool {
+	return o.Failure != "" && len(o.Losses) == 0 && !o.HasHarmedGuest && !o.HasBrokenDryRun
 }
 
-// results has the latest outcome of each case, including those of earlier runs if there is a file.
-type results struct {
-	file        string
-	earlierRuns time.Duration
+// results has the latest outcome of each case.
+type results struct{ runner.Cases[outcome] }
 
-	mu       sync.Mutex
-	outcomes map[string]*outcome
+func newResults() *results {
+	return &results{runner.Cases[outcome]{MayRepeat: (*outcome).mayRepeat}}
 }
 
-func (r *results) load() error {
-	r.file = cmp.Or(r.file, os.DevNull)
-	r.outcomes = map[string]*outcome{}
-	entries, err := report.ReadResults[entry](r.file)
-	for _, e := range entries {
-		r.earlierRuns += e.Run
-		if e.Case != nil {
-			r.outcomes[e.Case.Name] = e.Case
-		}
-	}
-	return err
-}
-
-func (r *results) add(o outcome) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	o.IsRepeated = r.outcomes[o.Name] != nil
-	r.outcomes[o.Name] = &o
-	return report.AppendResult(r.file, entry{Case: &o})
-}
-
-func (r *results) addRun(took time.Duration) error {
-	return report.AppendResult(r.file, entry{Run: took})
-}
-
-// find returns nil if the case has not been played.
-func (r *results) find(name string) *outcome {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.outcomes[name]
-}
-
-// isOpen reports whether a case is missing or has failed. No later run can erase a loss, a harm or a broken dry run.
-func (r *results) isOpen(name string) bool {
-	o := r.find(name)
-	return o == nil || o.Failure != "" && len(o.Losses) == 0 && !o.HasHarmedGuest && !o.HasBrokenDryRun
+func (r *results) addOutcome(o outcome) error {
+	o.IsRepeated = r.ByName()[o.Name] != nil
+	return r.Add(o.Name, o)
 }
 
 func (r *results) checkPassed() (err error) {
-	for _, name := range slices.Sorted(maps.Keys(r.outcomes)) {
-		if o := r.outcomes[name]; !o.hasPassed() {
+	outcomes := r.ByName()
+	for _, name := range slices.Sorted(maps.Keys(outcomes)) {
+		if o := outcomes[name]; !o.hasPassed() {
 			err = errors.Join(err, fmt.Errorf("%s: %s", name, o))
 		}
 	}

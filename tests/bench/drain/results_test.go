@@ -5,17 +5,19 @@ import (
 	"testing"
 	"time"
 
+	"headroom/tests/bench/report"
 	"headroom/tests/storage"
 )
 
 func addToFile(t *testing.T, file string, outcomes ...outcome) *results {
 	t.Helper()
-	r := &results{file: file}
-	if err := r.load(); err != nil {
+	r := newResults()
+	r.File = file
+	if err := r.Load(report.NewPage("", "", "")); err != nil {
 		t.Fatal(err)
 	}
 	for _, o := range outcomes {
-		if err := r.add(o); err != nil {
+		if err := r.addOutcome(o); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -28,7 +30,7 @@ func TestRunsAccumulate(t *testing.T) {
 		outcome{Name: "plain", Part: shapesPart, Moved: 1},
 		outcome{Name: "saved", Part: shapesPart, Moved: 1, NeededAdvice: true},
 		outcome{Name: "eight", Failure: "refused"})
-	if first.checkPassed() == nil || !first.isOpen("eight") || first.isOpen("plain") {
+	if first.checkPassed() == nil || !first.IsOpen("eight") || first.IsOpen("plain") {
 		t.Error("a failed case must fail the run, and be the only one to repeat")
 	}
 
@@ -36,7 +38,7 @@ func TestRunsAccumulate(t *testing.T) {
 	if err := second.checkPassed(); err != nil {
 		t.Error(err)
 	}
-	f := sumOutcomes(second.outcomes)
+	f := sumOutcomes(second.ByName())
 	if f.Cases != 3 || f.CasesRepeated != 1 || *f.ShapesMoved != 1 || *f.ParallelVirshRatio != 1.5 {
 		t.Errorf("got %+v, %d shapes and a ratio of %v", f, *f.ShapesMoved, *f.ParallelVirshRatio)
 	}
@@ -46,7 +48,7 @@ func TestLossIsFinal(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "drain.jsonl")
 	addToFile(t, file, outcome{Name: "plain", Failure: "stopped", Losses: []string{"a record is missing"}})
 	later := addToFile(t, file)
-	if later.isOpen("plain") || later.checkPassed() == nil || sumOutcomes(later.outcomes).DataLost != 1 {
+	if later.IsOpen("plain") || later.checkPassed() == nil || sumOutcomes(later.ByName()).DataLost != 1 {
 		t.Error("a later run hides the loss")
 	}
 }
@@ -57,10 +59,10 @@ func TestHarmAndBrokenDryRunsAreFinal(t *testing.T) {
 		outcome{Name: "a", Part: guestsPart, Failure: "stalled", HasHarmedGuest: true, History: &storage.Counts{GuestSteps: 300, WriteStall: time.Minute}},
 		outcome{Name: "b", Part: guestsPart, Failure: "stayed", HasBrokenDryRun: true, History: &storage.Counts{WriteStall: time.Second}})
 	later := addToFile(t, file)
-	if later.isOpen("a") || later.isOpen("b") || later.checkPassed() == nil {
+	if later.IsOpen("a") || later.IsOpen("b") || later.checkPassed() == nil {
 		t.Error("a later run hides them")
 	}
-	f := sumOutcomes(later.outcomes)
+	f := sumOutcomes(later.ByName())
 	if f.GuestsHarmed != 1 || f.BrokenDryRuns != 1 || *f.WriteStallS != 60 || f.checkGuestCoverage() == nil {
 		t.Errorf("got %+v, whose coverage must not suffice", f)
 	}

@@ -44,13 +44,13 @@ var measurements = map[string]func(*downtime, context.Context, *cluster.Cluster)
 
 func (b *bench) measureDowntimes(ctx context.Context) (errs error) {
 	for _, name := range slices.Sorted(maps.Keys(measurements)) {
-		if !b.isDue(name) {
+		if !b.results.IsDue(name) {
 			continue
 		}
-		measured := result{Name: name}
+		var measured result
 		err := measurements[name](&measured.Downtime, ctx, b.cluster)
 		if err == nil {
-			err = b.results.add(measured)
+			err = b.results.Add(name, measured)
 		}
 		errs = errors.Join(errs, err)
 	}

@@ -4,7 +4,7 @@
 // in mid-migration, and the VM may do either, unharmed.
 //
 // The situations are in migrations.go, obstacles.go, networks.go, definitions.go, large.go and
-// breakdowns.go, play.go plays one of them, and downtime.go measures the downtime.
+// breakdowns.go, play.go plays one of them, and downtime.go has the cases "downtime" and "viewer".
 // The last line of the output is one JSON object. With -doc the command also writes
 // tests/bench/results/harm.md. With -out and -limit it runs in parts.
 package main
@@ -16,25 +16,17 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"headroom/tests/bench/report"
 	"headroom/tests/bench/runner"
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
 )
-
-// options are the flags of the command.
-type options struct {
-	bin, match, outcomes, out string
-	limit                     time.Duration
-}
 
 // figures are those of the last line.
 type figures struct {
@@ -43,42 +35,26 @@ type figures struct {
 }
 
 func main() {
-	var o options
-	flag.StringVar(&o.bin, "bin", "bin/headroom", "the headroom binary")
-	flag.StringVar(&o.match, "match", "", `play only situations whose name matches this regular expression; "downtime" and "viewer" measure that`)
-	flag.StringVar(&o.outcomes, "outcomes", "tests/bench/results/harm-situations.md", "with -doc, write the outcome of each situation to this page")
-	flag.StringVar(&o.out, "out", "", "add the results to this file, and play only what it lacks")
-	flag.DurationVar(&o.limit, "limit", 24*time.Hour, "begin no situation after this time")
-	runner.Main(runner.Benchmark[figures]{Name: "harm", Title: "Harm", Summary: pageSummary, Measure: o.measureHarm})
+	var b bench
+	flag.StringVar(&b.program, "bin", "bin/headroom", "the headroom `program`")
+	b.results.DefineFlags()
+	runner.Main(runner.Benchmark[figures]{Name: "harm", Title: "Harm", Summary: pageSummary, Measure: b.measureHarm})
 }
 
-func (o *options) measureHarm(ctx context.Context, run *runner.Run) (_ figures, err error) {
-	if err := lab.StorageAvailable(); err != nil {
+func (b *bench) measureHarm(ctx context.Context, run *runner.Run) (_ figures, err error) {
+	if err := errors.Join(lab.StorageAvailable(), b.results.Load(run.Page)); err != nil {
 		return figures{}, err
 	}
-	begun := time.Now()
-	b := &bench{until: begun.Add(o.limit)}
-	if b.only, err = regexp.Compile(o.match); err != nil {
-		return figures{}, fmt.Errorf("-match: %w", err)
-	}
-	if b.results, err = readResults(o.out); err != nil {
-		return figures{}, err
-	}
-	list := report.NewPage("Harm, by situation", listSummary, "make bench-harm")
-	run.Page.AddEarlierRuns(b.results.sum().Took)
-	list.AddEarlierRuns(b.results.sum().Took)
 	defer func() { err = errors.Join(err, b.stopLab()) }()
-	if err := b.startLab(ctx, o.bin); err != nil {
+	if err := b.startLab(ctx); err != nil {
 		return figures{}, err
 	}
-	err = errors.Join(b.playAll(ctx), b.results.add(result{Took: time.Since(begun)}))
+	err = errors.Join(b.playAll(ctx), b.results.EndRun())
 	sum := b.results.sum()
-	b.results.showOutcomes(list)
 	run.Page.ShowSection("Totals", sumsSummary, sum.Counts.table())
 	run.Page.ShowSection("Downtime", "The time in which a migrating VM runs on neither host.", sum.Downtime.table())
-	if run.LacksSections = !b.isComplete(); run.Doc != "" && !run.LacksSections && err == nil {
-		err = list.WriteFile(o.outcomes)
-	}
+	b.results.showOutcomes(run.Page)
+	run.LacksSections = !b.isComplete()
 	return figures{sum.Counts, sum.Downtime.figures()}, err
 }
 
@@ -91,26 +67,17 @@ const sumsSummary = "In some situations the VM must migrate. In others the migra
 	"where possible, the benchmark applies the suggested remedy, and the VM must then migrate. " +
 	"In the rest, a component fails during the migration. A refusal is late if `headroom doctor` had reported that the VM can migrate. " +
 	"A password is planted in definitions and settings, and searched for in logs, output and metrics. " +
-	"All rows except the first three should be 0. [Each situation and its outcome](harm-situations.md)."
-
-const listSummary = "The outcome of each situation. The totals are in [Harm](harm.md)."
+	"All rows except the first three should be 0."
 
 // bench is the lab, and what was found out in it.
 type bench struct {
 	lab     *lab.Lab
 	cluster *cluster.Cluster
-	only    *regexp.Regexp
-	until   time.Time // no situation begins after it
-	results *results
+	program string
+	results results
 	vms     atomic.Int32 // how many were made
 	// settings are those of the agents for the present list of situations.
 	settings map[string]string
-}
-
-// isDue reports whether a situation or a measurement is to begin now.
-func (b *bench) isDue(name string) bool {
-	_, isPlayed := b.results.find(name)
-	return !isPlayed && b.only.MatchString(name) && time.Now().Before(b.until)
 }
 
 // isComplete reports whether all situations and measurements have a result.
@@ -119,17 +86,14 @@ func (b *bench) isComplete() bool {
 	for _, s := range slices.Concat(migrations, obstacles, networks, definitions, largeVMs, breakdowns) {
 		names = append(names, s.name)
 	}
-	return !slices.ContainsFunc(names, func(name string) bool {
-		_, isPlayed := b.results.find(name)
-		return !isPlayed
-	})
+	return !slices.ContainsFunc(names, b.results.IsOpen)
 }
 
 // quota is the CPU capacity of each host in cores, whatever else runs on the machine.
 const quota = 1.5
 
 // startLab starts two hosts with shared storage, which a third one serves.
-func (b *bench) startLab(ctx context.Context, bin string) error {
+func (b *bench) startLab(ctx context.Context) error {
 	var err error
 	if b.lab, err = lab.Up(ctx, lab.Options{Name: fmt.Sprintf("harm%d", os.Getpid()), Hosts: 3, Quota: quota}); err != nil {
 		return fmt.Errorf("start the lab: %w", err)
@@ -140,7 +104,7 @@ func (b *bench) startLab(ctx context.Context, bin string) error {
 	if err := os.Mkdir(b.vouchedDir(), 0o755); err != nil {
 		return err
 	}
-	b.cluster, err = cluster.New(ctx, b.lab, bin)
+	b.cluster, err = cluster.New(ctx, b.lab, b.program)
 	return err
 }
 
@@ -225,13 +189,13 @@ func (b *bench) playList(ctx context.Context, list []situation, n int) error {
 	for lane := range n {
 		wg.Go(func() {
 			for s := range next {
-				if !b.isDue(s.name) || ctx.Err() != nil {
+				if !b.results.IsDue(s.name) || ctx.Err() != nil {
 					continue
 				}
 				begun := time.Now()
 				played, err := b.play(ctx, s)
 				if err == nil {
-					err = b.results.add(played)
+					err = b.results.Add(s.name, played)
 				}
 				if err != nil {
 					played.Outcome = "NOT PLAYED: " + err.Error()

@@ -122,7 +122,7 @@ func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
 		p.check(ctx)
 	}
 	outcome := p.count()
-	return result{Name: p.name, Outcome: outcome, Counts: p.counts}, nil
+	return result{Outcome: outcome, Counts: p.counts}, nil
 }
 
 func (p *play) bringAbout(ctx context.Context) error {

@@ -2,12 +2,10 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // counts is what happened in some situations.
@@ -56,60 +54,20 @@ func (c *counts) table() string {
 	return out
 }
 
-// result is that of a situation or a measurement. One without a name is of the run as a whole.
+// result is that of a situation or a measurement.
 type result struct {
-	Name     string        `json:"name,omitempty"`
-	Outcome  string        `json:"outcome,omitempty"`
-	Counts   counts        `json:"counts,omitzero"`
-	Downtime downtime      `json:"blackout,omitzero"`
-	Took     time.Duration `json:"took_ns,omitempty"`
+	Outcome  string   `json:"outcome,omitempty"`
+	Counts   counts   `json:"counts,omitzero"`
+	Downtime downtime `json:"downtime,omitzero"`
 }
 
 // results are those of this run, and of earlier ones that had the same file.
-type results struct {
-	file string // "" if they are not kept
-
-	mu   sync.Mutex
-	list []result // guarded by mu
-}
-
-func readResults(file string) (*results, error) {
-	r := &results{file: file}
-	if file == "" {
-		return r, nil
-	}
-	var err error
-	r.list, err = report.ReadResults[result](file)
-	return r, err
-}
-
-func (r *results) add(one result) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.list = append(r.list, one)
-	if r.file == "" {
-		return nil
-	}
-	return report.AppendResult(r.file, one)
-}
-
-func (r *results) find(name string) (one result, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.list, func(one result) bool { return one.Name == name })
-	if i < 0 {
-		return result{}, false
-	}
-	return r.list[i], true
-}
+type results struct{ runner.Cases[result] }
 
 func (r *results) sum() (all result) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, one := range r.list {
+	for _, one := range r.ByName() {
 		all.Counts.add(one.Counts)
 		all.Downtime.add(one.Downtime)
-		all.Took += one.Took
 	}
 	return all
 }
@@ -117,7 +75,7 @@ func (r *results) sum() (all result) {
 func (r *results) table(list []situation) string {
 	out := "| situation | outcome |\n| --- | --- |\n"
 	for _, s := range list {
-		if one, ok := r.find(s.name); ok {
+		if one, ok := r.ByName()[s.name]; ok {
 			out += fmt.Sprintf("| %s | %s |\n", s.name, strings.NewReplacer("|", `\|`, "<", `\<`).Replace(one.Outcome))
 		}
 	}

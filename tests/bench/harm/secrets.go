@@ -58,7 +58,8 @@ func (b *bench) countSecrets(ctx context.Context) error {
 			}
 		}
 	}
-	return b.results.add(result{Counts: found})
+	name := fmt.Sprint("secrets ", len(b.results.ByName())) // each search counts
+	return b.results.Add(name, result{Counts: found})
 }
 
 func readMetrics(ctx context.Context, socket string) (string, error) {

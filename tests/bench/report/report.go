@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 type Page struct {
 	title, summary, command string
 	started                 time.Time
+	commits                 []string // the last one is that of this run
 	isInParts               bool
 	sections                strings.Builder
 }
@@ -31,12 +33,22 @@ type Page struct {
 // and command is what a reader types to measure it again. Call NewPage before
 // measuring: the page tells how long the benchmark took.
 func NewPage(title, summary, command string) *Page {
-	return &Page{title: title, summary: summary, command: command, started: time.Now()}
+	return &Page{title: title, summary: summary, command: command, started: time.Now(), commits: []string{currentCommit()}}
 }
 
 // AddEarlierRuns counts the time of earlier runs, whose results the page has too.
 func (p *Page) AddEarlierRuns(took time.Duration) {
 	p.started, p.isInParts = p.started.Add(-took), took > 0
+}
+
+// Commit returns the commit at which this run began.
+func (p *Page) Commit() string { return p.commits[len(p.commits)-1] }
+
+// AddEarlierCommit names the commit of an earlier run, whose results the page has too.
+func (p *Page) AddEarlierCommit(commit string) {
+	if !slices.Contains(p.commits, commit) {
+		p.commits = slices.Insert(p.commits, len(p.commits)-1, commit)
+	}
 }
 
 // AddSection adds a heading, one plain sentence that says how to read the table,
@@ -51,7 +63,7 @@ func (p *Page) ShowSection(title, howToRead, table string) {
 	p.AddSection(title, howToRead, table)
 }
 
-// WriteFile writes the page, and makes its folder if there is none.
+// WriteFile writes the page, and creates its directory if there is none.
 func (p *Page) WriteFile(file string) error {
 	err := os.MkdirAll(filepath.Dir(file), 0o755)
 	if err == nil {
@@ -66,7 +78,8 @@ func (p *Page) WriteFile(file string) error {
 func (p *Page) text(now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<!-- Written by `%s`. Do not edit. -->\n\n# %s\n\n%s\n\n", p.command, p.title, p.summary)
-	fmt.Fprintf(&b, "| | |\n| --- | --- |\n| Date | %s |\n| Commit | %s |\n| Command | `%s` |\n", now.UTC().Format(time.DateOnly), currentCommit(), p.command)
+	fmt.Fprintf(&b, "| | |\n| --- | --- |\n| Date | %s |\n| Commit | %s |\n| Command | `%s` |\n",
+		now.UTC().Format(time.DateOnly), strings.Join(p.commits, "; "), p.command)
 	if took := now.Sub(p.started).Round(time.Second); took > 0 { // else the results are from earlier runs
 		duration := took.String()
 		if p.isInParts {
