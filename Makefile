@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-resources bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -181,9 +181,9 @@ bench-machines: deps deb ## measure the package on whole Debian machines with KV
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/machines -doc tests/bench/results/machines.md $(ARGS)
 
-bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes hours (ARGS='-only wait' for a part)
+bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes hours (ARGS='-only steal' for a part)
 	@.ci/deps machines
-	@$(GO) run ./tests/bench/xen -doc tests/bench/results/xen.md $(ARGS)
+	@$(GO) run ./tests/bench/machines -release bookworm-xen -moves 20 -doc tests/bench/results/machines.md $(ARGS)
 
 SCHEMA ?=
 bench-managers: deps build deb ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)

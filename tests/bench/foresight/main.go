@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -39,8 +40,6 @@ type figures struct {
 	MixedDayRelieve       *float64 `json:"mixed_day_relieve_ratio"`
 	LargeOverload         *float64 `json:"overload_64gib_25gbit_s"`
 	Forecast              *float64 `json:"forecast_ratio"`
-	CPU                   *float64 `json:"cpu_percent_200vm"`
-	ModelWrites           *float64 `json:"model_gb_per_day"`
 }
 
 // results is what the parts have measured.
@@ -68,8 +67,7 @@ type part struct {
 }
 
 func benchmarkParts() []part {
-	return []part{{"burst", playBursts}, {"overload", playOverloads}, {"nightly", playNights}, {"day", playDays},
-		{"models", measureModels}, {"agent", measureAgent}}
+	return []part{{"burst", playBursts}, {"overload", playOverloads}, {"nightly", playNights}, {"day", playDays}}
 }
 
 func main() {
@@ -80,6 +78,7 @@ func main() {
 	var r results
 	flag.BoolVar(&r.explain, "explain", false, "print every migration with its reason")
 	flag.StringVar(&r.resume, "resume", "", "keep what is measured in this `file`, and leave out the parts that it has")
+	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
 	runner.Main(runner.Benchmark[figures]{Name: "foresight", Title: "Foresight", Summary: pageSummary, Parts: names, Measure: r.measureParts})
 }
 

@@ -41,7 +41,6 @@ const method = `- There are four hosts with 16 cores each and ample memory. One 
 - The agents plan every 10 s. They have 14 nights of history, their peers' gossip and responses, and their own estimate of the demand; unserved work queues for five seconds. No migration fails.
 - The copy time follows from the VM's memory size, its dirty rate (15 MiB/s on average) and 94 % of the link speed. A VM loses a tenth of its work during the copy, and all of it during the downtime.
 - ` + "`reactive-85`" + ` is a model of a threshold balancer, as in [the planner's benchmark](planner.md). It knows the true demand, and checks it once a second.
-- The agent's CPU time is that of a whole agent, with simulated counters and hypervisor. It saves its forecast models when it stops, which here is once a day.
 `
 
 // scenarioResult is a line of the table of scenarios.
@@ -107,8 +106,6 @@ func (r *results) figureTable() string {
 		{"most migrations for one known burst", r.MigrationsPerBurst},
 		{"all scenarios, with forecasts / without", r.Forecast},
 		{"most migrations of one VM in a day", r.MigrationsPerVMDay},
-		{"CPU of the agent with 200 VMs, % of a core", r.CPU},
-		{"models written in a day with 200 VMs, GB", r.ModelWrites},
 	} {
 		if f.value != nil {
 			fmt.Fprintf(&b, "| %s | %.3g |\n", f.name, *f.value)

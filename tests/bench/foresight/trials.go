@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"runtime"
-	"runtime/debug"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -33,7 +32,6 @@ type played struct{ headroom, blind, spread, reactive *outcome }
 
 // playAll runs scenarios under all policies, on all processors.
 func playAll(all []scenario) ([]played, error) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // only here: the agent's CPU time is measured as it ships
 	for i := range all {
 		if err := learnHistory(all[i].vms, all[i].begin-warmUp); err != nil {
 			return nil, err
@@ -143,7 +141,7 @@ func playBursts(r *results) error {
 }
 
 // countBurstMigrations counts the moves that begin while a known burst lasts, under both strategies, and the
-// most of one trial that are not for evenness.
+// most of one trial that are not for load balancing.
 func (r *results) countBurstMigrations(all []scenario, done []played) {
 	during, most := 0, 0
 	for i, p := range done {

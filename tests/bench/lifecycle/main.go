@@ -45,6 +45,7 @@ func (t tally) formatRow(name string) string {
 type figures struct {
 	Sequences int `json:"sequences"`
 	tally
+	realTimeFigures
 	PeakRSS300     float64    `json:"peak_rss_300_vms_mib,omitempty"`
 	Written300     float64    `json:"written_300_vms_gb_day,omitempty"`
 	FirstReportCPU float64    `json:"first_report_cpu_s,omitempty"`
@@ -53,7 +54,7 @@ type figures struct {
 
 func main() {
 	runner.MainAsTest(func() {
-		runner.Main(runner.Benchmark[figures]{Name: "lifecycle", Title: "A cluster's second year", Parts: []string{"mishaps", "footprint"},
+		runner.Main(runner.Benchmark[figures]{Name: "lifecycle", Title: "A cluster's second year", Parts: []string{"realtime", "mishaps", "footprint"},
 			Measure: measureParts,
 			Summary: "Does a cluster report what goes wrong with its hosts, and do the printed remedies work? The program, its files and its network " +
 				"connections are real. The hosts are namespaces, their hypervisors are simulated, and systemd is a mock."})
@@ -65,6 +66,7 @@ func measureParts(ctx context.Context, run *runner.Run) (f figures, err error) {
 		f.Footprint, err = measureFootprint(ctx, *footprintVMs)
 		return f, err
 	}
+	run.MeasurePart(ctx, "realtime", func() error { return f.measureInRealTime(ctx, run) })
 	awaitFootprints := sync.OnceValues(func() (map[int]footprint, error) { return measureFootprints(ctx) })
 	if run.IsChosen("footprint") {
 		go awaitFootprints() // beside the mishaps, which mostly wait

@@ -1,26 +1,75 @@
 package main
 
 import (
+	"slices"
+
 	"headroom/tests/bench/report"
 	"headroom/tests/machines"
 )
 
 // figures is the last line. What was not measured is null.
 type figures struct {
-	Tier12       *string  `json:"debian12_tier"`
-	Hot12        *float64 `json:"debian12_hot_us_per_vm"`
-	Ratio12      *float64 `json:"debian12_kept_open_ratio"`
-	Tier13       *string  `json:"debian13_tier"`
-	Hot13        *float64 `json:"debian13_hot_us_per_vm"`
-	Ratio13      *float64 `json:"debian13_kept_open_ratio"`
-	StealError   *float64 `json:"steal_error_percent"`
-	Install      *float64 `json:"install_to_status_s"`
-	Migrations   *float64 `json:"kvm_migrations"`
-	Alarms       *float64 `json:"kvm_alarms"`
-	DoubleRuns   *float64 `json:"kvm_double_runs"`
-	LostVMs      *float64 `json:"kvm_lost_vms"`
-	AgentPercent *float64 `json:"agent_cpu_percent_100vm"`
-	AgentMiB     *float64 `json:"agent_mib_100vm"`
+	Tier12     *string  `json:"debian12_tier"`
+	Hot12      *float64 `json:"debian12_hot_us_per_vm"`
+	Ratio12    *float64 `json:"debian12_kept_open_ratio"`
+	Tier13     *string  `json:"debian13_tier"`
+	Hot13      *float64 `json:"debian13_hot_us_per_vm"`
+	Ratio13    *float64 `json:"debian13_kept_open_ratio"`
+	StealError *float64 `json:"steal_error_percent"`
+	Install    *float64 `json:"install_to_status_s"`
+	Migrations *float64 `json:"kvm_migrations"`
+	Alarms     *float64 `json:"kvm_alarms"`
+	DoubleRuns *float64 `json:"kvm_double_runs"`
+	LostVMs    *float64 `json:"kvm_lost_vms"`
+	xenFigures
+}
+
+// xenFigures are those of `make bench-xen`.
+type xenFigures struct {
+	XenMigrations *float64 `json:"migrations"`
+	XenFaults     *float64 `json:"faults"`
+	XenDoubleRuns *float64 `json:"double_runs"`
+	XenLostVMs    *float64 `json:"lost_vms"`
+	LeakedLeases  *float64 `json:"leaked_leases"`
+	XenAlarms     *float64 `json:"alarms"` // of undisturbed migrations
+	WaitError     *float64 `json:"wait_error_percent"`
+	SampleUS      *float64 `json:"sampler_us_per_vm"`
+	DowntimeRatio *float64 `json:"blackout_ratio"`
+	// EncryptedDowntimeRatio compares with virsh through SSH.
+	EncryptedDowntimeRatio *float64 `json:"encrypted_blackout_ratio"`
+}
+
+func summarizeXen(all []result) xenFigures {
+	steal := selectResults(all, "steal", machines.BookwormXen)
+	faults := selectResults(all, "faults", machines.BookwormXen)
+	byTool := groupByVariant(selectResults(all, "migrations", machines.BookwormXen))
+	undisturbed := byTool[byHeadroom]
+	both := slices.Concat(undisturbed, faults)
+	return xenFigures{
+		XenMigrations: sumFigures(undisturbed, "moved"), XenAlarms: sumFigures(undisturbed, "alarms"),
+		XenFaults: sumFigures(faults, "attempts"), LeakedLeases: sumFigures(faults, "leaked"),
+		XenDoubleRuns: sumFigures(both, "double"), XenLostVMs: sumFigures(both, "lost"),
+		WaitError: medianFigure(steal, "error_percent"), SampleUS: medianFigure(steal, "us_per_vm"),
+		DowntimeRatio:          compareDowntimes(undisturbed, byTool[byVirsh]),
+		EncryptedDowntimeRatio: compareDowntimes(undisturbed, byTool[byVirshSSH]),
+	}
+}
+
+// compareDowntimes returns the ratio of the medians, or nil if one is missing.
+func compareDowntimes(ours, theirs []result) *float64 {
+	a, b := medianFigure(ours, "downtime_ms"), medianFigure(theirs, "downtime_ms")
+	if a == nil || b == nil {
+		return nil
+	}
+	return new(*a / *b)
+}
+
+func groupByVariant(all []result) map[string][]result {
+	groups := map[string][]result{}
+	for _, r := range all {
+		groups[r.Variant] = append(groups[r.Variant], r)
+	}
+	return groups
 }
 
 // summarizeResults takes the worse of two releases where there is one figure for both.
@@ -34,20 +83,14 @@ func summarizeResults(all []result) figures {
 		}
 		return a
 	}
-	var migrations []result
-	for _, r := range all {
-		if r.Part == "migrations" {
-			migrations = append(migrations, r)
-		}
-	}
-	agent := of("agent", "")
+	migrations := slices.Concat(of("migrations", machines.Bookworm), of("migrations", machines.Trixie))
 	return figures{
 		Tier12: lastTier(sampler12), Hot12: medianFigure(sampler12, "us_per_vm"), Ratio12: medianFigure(sampler12, "ratio"),
 		Tier13: lastTier(sampler13), Hot13: medianFigure(sampler13, "us_per_vm"), Ratio13: medianFigure(sampler13, "ratio"),
 		StealError: worse("steal", "error_percent"), Install: worse("install", "s"),
 		Migrations: sumFigures(migrations, "moved"), Alarms: sumFigures(migrations, "alarms"),
 		DoubleRuns: sumFigures(migrations, "double"), LostVMs: sumFigures(migrations, "lost"),
-		AgentPercent: medianFigure(agent, "cpu_percent"), AgentMiB: medianFigure(agent, "mib"),
+		xenFigures: summarizeXen(all),
 	}
 }
 
@@ -65,7 +108,7 @@ func lastTier(of []result) *string {
 	if len(of) == 0 {
 		return nil
 	}
-	return &of[len(of)-1].Tier
+	return &of[len(of)-1].Variant
 }
 
 func valuesOf(of []result, figure string) []float64 {
@@ -91,4 +134,13 @@ func sumFigures(of []result, figure string) *float64 {
 		total += v
 	}
 	return &total
+}
+
+// largestFigure returns nil if there is no value.
+func largestFigure(of []result, figure string) *float64 {
+	values := valuesOf(of, figure)
+	if len(values) == 0 {
+		return nil
+	}
+	return new(slices.Max(values))
 }

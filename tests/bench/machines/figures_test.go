@@ -14,10 +14,12 @@ func TestSummaryOfSeveralRuns(t *testing.T) {
 	}
 	all = append(all,
 		result{Part: "install", Release: machines.Trixie, Figures: map[string]float64{"s": 5}},
-		result{Part: "sampler", Release: machines.Trixie, Tier: "syscall", Figures: map[string]float64{"us_per_vm": 2, "ratio": 0.01}},
+		result{Part: "sampler", Release: machines.Trixie, Variant: "syscall", Figures: map[string]float64{"us_per_vm": 2, "ratio": 0.01}},
 		result{Part: "migrations", Release: machines.Bookworm, Figures: map[string]float64{"moved": 1, "alarms": 0, "double": 0, "lost": 0}},
 		result{Part: "migrations", Release: machines.Bookworm, Figures: map[string]float64{"moved": 0, "alarms": 2, "double": 0, "lost": 0}},
-		result{Part: "agent", Figures: map[string]float64{"cpu_percent": 2, "mib": 100}})
+		result{Part: "migrations", Release: machines.BookwormXen, Variant: byHeadroom, Figures: map[string]float64{"moved": 1, "downtime_ms": 3}},
+		result{Part: "migrations", Release: machines.BookwormXen, Variant: byVirsh, Figures: map[string]float64{"moved": 1, "downtime_ms": 2, "double": 1}},
+		result{Part: "faults", Release: machines.BookwormXen, Figures: map[string]float64{"attempts": 1, "double": 0, "lost": 1, "leaked": 2}})
 	got, err := json.Marshal(summarizeResults(all))
 	if err != nil {
 		t.Fatal(err)
@@ -25,7 +27,8 @@ func TestSummaryOfSeveralRuns(t *testing.T) {
 	const want = `{"debian12_tier":null,"debian12_hot_us_per_vm":null,"debian12_kept_open_ratio":null,` +
 		`"debian13_tier":"syscall","debian13_hot_us_per_vm":2,"debian13_kept_open_ratio":0.01,` +
 		`"steal_error_percent":null,"install_to_status_s":8,"kvm_migrations":1,"kvm_alarms":2,"kvm_double_runs":0,"kvm_lost_vms":0,` +
-		`"agent_cpu_percent_100vm":2,"agent_mib_100vm":100}`
+		`"migrations":1,"faults":1,"double_runs":0,"lost_vms":1,"leaked_leases":2,"alarms":null,` +
+		`"wait_error_percent":null,"sampler_us_per_vm":null,"blackout_ratio":1.5,"encrypted_blackout_ratio":null}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

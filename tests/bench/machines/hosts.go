@@ -12,12 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"headroom/tests/bench/report"
 	"headroom/tests/machines"
 )
-
-// stolenFor is how long another process competes with the guest's virtual CPU.
-const stolenFor = time.Minute
 
 // measureHosts measures one host of each release, one after the other.
 func measureHosts(ctx context.Context, o options) (err error) {
@@ -49,7 +45,7 @@ func measureHost(ctx context.Context, o options, m *machines.Machine) error {
 		}
 	}
 	if o.IsChosen("steal") {
-		if err := measureSteal(ctx, o, m); err != nil {
+		if err := measureKVMSteal(ctx, o, m); err != nil {
 			return fmt.Errorf("steal: %w", err)
 		}
 	}
@@ -67,7 +63,7 @@ func installPackage(ctx context.Context, o options, m *machines.Machine) error {
 	if !o.IsChosen("install") {
 		return nil
 	}
-	return report.AppendResult(o.out, result{Part: "install", Release: m.Release, Figures: map[string]float64{"s": time.Since(begin).Seconds()}})
+	return o.addResult(result{Part: "install", Release: m.Release, Figures: map[string]float64{"s": time.Since(begin).Seconds()}})
 }
 
 var usedTier = regexp.MustCompile(`headroom, tier (\w+)`)
@@ -101,47 +97,6 @@ func measureSampler(ctx context.Context, o options, m *machines.Machine) error {
 	if err != nil || figures.Hot == nil || figures.Times == nil || tier == nil {
 		return errors.Join(errors.New("no figures: "+out), err)
 	}
-	return report.AppendResult(o.out,
-		result{Part: "sampler", Release: m.Release, Tier: tier[1], Figures: map[string]float64{"us_per_vm": *figures.Hot, "ratio": 1 / *figures.Times}})
-}
-
-// measureSteal lets a guest that always wants to run compete for a CPU. Before and after
-// that it waits for nobody, so it does not matter that guest and agent are not asked at the
-// same moment.
-func measureSteal(ctx context.Context, o options, m *machines.Machine) error {
-	if err := m.StartGuest(ctx, machines.Guest{Name: "busy", Demand: "constant:1"}); err != nil {
-		return err
-	}
-	if _, err := m.Run(ctx, "virsh vcpupin busy 0 1"); err != nil {
-		return err
-	}
-	guestBefore, hostBefore, err := readWaits(ctx, m)
-	if err != nil {
-		return err
-	}
-	if _, err := m.Run(ctx, fmt.Sprintf("timeout %.0f taskset -c 1 sh -c 'while :; do :; done'; true", stolenFor.Seconds())); err != nil {
-		return err
-	}
-	guest, host, err := readWaits(ctx, m)
-	if err != nil {
-		return err
-	}
-	guest, host = guest-guestBefore, host-hostBefore
-	if guest < stolenFor.Seconds()/10 {
-		return fmt.Errorf("the guest has lost only %.1f s of %v", guest, stolenFor)
-	}
-	_, err = m.Run(ctx, "virsh destroy busy && virsh undefine busy")
-	return errors.Join(err, report.AppendResult(o.out, result{Part: "steal", Release: m.Release,
-		Figures: map[string]float64{"guest_s": guest, "host_s": host, "error_percent": 100 * max(host/guest-1, 1-host/guest)}}))
-}
-
-// readWaits returns the steal time that the guest counts and the run-queue wait that the
-// agent counts, in seconds. Both are from after the call.
-func readWaits(ctx context.Context, m *machines.Machine) (guest, host float64, err error) {
-	r, err := m.NextGuestReport(ctx, "busy")
-	if err != nil {
-		return 0, 0, err
-	}
-	status, err := m.Status(ctx)
-	return r.Stolen.Seconds(), status.Host.WaitSeconds, err
+	return o.addResult(result{Part: "sampler", Release: m.Release, Variant: tier[1],
+		Figures: map[string]float64{"us_per_vm": *figures.Hot, "ratio": 1 / *figures.Times}})
 }

@@ -1,21 +1,21 @@
-// Command machines measures headroom's package on whole Debian hypervisors with KVM, which
-// package tests/machines runs. It has five parts:
+// Command machines measures headroom's package on whole Debian hypervisors, which package tests/machines runs.
+// They have KVM, or Xen with -release bookworm-xen. Its parts are:
 //
-//   - install: how long it takes from apt until `headroom status` answers
-//   - sampler: what it costs to read the counters of 100 VMs, compared with /proc
-//   - steal: the steal time that a guest counts, and the run-queue wait that headroom counts
-//   - migrations: a KVM guest migrates back and forth between two hosts
-//   - agent: what a whole agent costs with 100 simulated VMs; this part needs no machine
+//   - install (KVM): how long it takes from apt until `headroom status` answers
+//   - sampler (KVM): what it costs to read the counters of 100 VMs, compared with /proc
+//   - steal: the steal time that a guest counts, and the wait that headroom counts
+//   - migrations: a guest migrates back and forth between two hosts; on Xen also with virsh alone
+//   - faults (Xen): the same, with injected faults
 //
 // Results are appended to a file, one JSON object per line, so that a long measurement can
-// be made in parts. The tables and the last line, one JSON object, cover the whole file. With
-// -doc the command also writes tests/bench/results/machines.md.
+// be made in parts. The page and the last line, one JSON object, cover the whole file.
 package main
 
 import (
 	"context"
 	"errors"
 	"flag"
+	"regexp"
 
 	"headroom/tests/bench/report"
 	"headroom/tests/bench/runner"
@@ -24,40 +24,52 @@ import (
 
 type options struct {
 	*runner.Run
-	deb, out   string
-	release    machines.Release
-	migrations int
-	report     bool
+	deb, out           string
+	release            machines.Release
+	migrations, faults int
+	fault              regexp.Regexp
+	report             bool
 }
 
 // result is what one measurement of a part has found. The names of its figures are those of
 // the tables' columns.
 type result struct {
-	Part    string             `json:"part"`
-	Release machines.Release   `json:"release,omitempty"`
-	Tier    string             `json:"tier,omitempty"` // of the sampler
+	Part    string           `json:"part"`
+	Commit  string           `json:"commit"`
+	Release machines.Release `json:"release"`
+	// Variant is the tier of the sampler, the tool that migrated, or the fault.
+	Variant string             `json:"variant,omitempty"`
 	Figures map[string]float64 `json:"figures"`
 }
 
-const pageSummary = "The Debian package on whole machines with Debian's own kernel, systemd, AppArmor and KVM. " +
+const pageSummary = "The Debian package on whole machines with Debian's own kernel and systemd, and with KVM or, by `make bench-xen`, Xen. " +
 	"Their processors are emulated, so times are many times longer than on real ones. Ratios and counts remain valid."
 
 func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.out, "out", "bin/machines.jsonl", "append the results to this file")
-	flag.IntVar(&o.migrations, "moves", 50, "number of migrations")
+	flag.IntVar(&o.migrations, "moves", 50, "number of migrations with headroom")
+	flag.IntVar(&o.faults, "faults", 40, "number of migrations on Xen in which something fails")
+	flag.TextVar(&o.fault, "fault", regexp.MustCompile(""), "let only what matches this regular expression fail")
 	flag.StringVar((*string)(&o.release), "release", "",
-		"measure only hosts of this release (bookworm or trixie); migrations are otherwise between hosts with bookworm")
+		"measure only hosts of this release: bookworm, trixie or bookworm-xen; by default the first two, and migrations on bookworm")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "machines", Title: "Whole machines", Summary: pageSummary, KeepsResults: true,
-		Parts: []string{"install", "sampler", "steal", "migrations", "agent"},
+		Parts: []string{"install", "sampler", "steal", "migrations", "faults"},
 		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
 			o.Run = run
 			return measure(ctx, o)
 		},
 	})
+}
+
+func (o options) hasXen() bool { return o.release == machines.BookwormXen }
+
+func (o options) addResult(r result) error {
+	r.Commit = o.Page.Commit()
+	return report.AppendResult(o.out, r)
 }
 
 func measure(ctx context.Context, o options) (figures, error) {
@@ -66,6 +78,9 @@ func measure(ctx context.Context, o options) (figures, error) {
 		errs = measureParts(ctx, o)
 	}
 	results, err := report.ReadResults[result](o.out)
+	for _, r := range results {
+		o.Page.AddEarlierCommit(r.Commit)
+	}
 	for _, s := range sections {
 		if table := s.formatTable(results); table != "" {
 			o.Page.ShowSection(s.title, s.howToRead, table)
@@ -74,17 +89,15 @@ func measure(ctx context.Context, o options) (figures, error) {
 	return summarizeResults(results), errors.Join(errs, err)
 }
 
-// measureParts runs the chosen parts. One that fails does not keep the others from running.
-func measureParts(ctx context.Context, o options) error {
-	var errs error
-	if o.IsChosen("agent") { // first, while this process is small
-		errs = errors.Join(errs, measureAgent(ctx, o))
+func measureParts(ctx context.Context, o options) (errs error) {
+	if o.hasXen() {
+		return measurePair(ctx, o)
 	}
 	if o.IsChosen("install", "sampler", "steal") {
-		errs = errors.Join(errs, measureHosts(ctx, o))
+		errs = measureHosts(ctx, o)
 	}
 	if o.IsChosen("migrations") {
-		errs = errors.Join(errs, measureMigrations(ctx, o))
+		errs = errors.Join(errs, measurePair(ctx, o))
 	}
 	return errs
 }

@@ -6,15 +6,20 @@ import (
 	"errors"
 	"fmt"
 
-	"headroom/tests/bench/report"
 	"headroom/tests/machines"
 )
 
-// guestName is the VM that moves to and fro.
+// guestName is the VM that migrates back and forth.
 const guestName = "web"
 
-// measureMigrations moves a guest to and fro between two hosts of the same release.
-func measureMigrations(ctx context.Context, o options) (err error) {
+// pair is a cluster of two hosts of the same release. The guest is on from.
+type pair struct {
+	options
+	from, to *machines.Machine
+}
+
+// measurePair runs the parts that need a pair.
+func measurePair(ctx context.Context, o options) (err error) {
 	release := cmp.Or(o.release, machines.Bookworm)
 	g, err := machines.Up(ctx, release, release)
 	if err != nil {
@@ -27,53 +32,68 @@ func measureMigrations(ctx context.Context, o options) (err error) {
 	if err := g.JoinAgents(ctx); err != nil {
 		return err
 	}
-	from, to := g.Machine(1), g.Machine(2)
-	if err := from.StartGuest(ctx, machines.Guest{Name: guestName, Demand: "constant:0.02"}); err != nil {
+	r := &pair{options: o, from: g.Machine(1), to: g.Machine(2)}
+	if o.hasXen() {
+		return r.measureXen(ctx)
+	}
+	return r.measureKVMMigrations(ctx)
+}
+
+func (r *pair) measureKVMMigrations(ctx context.Context) error {
+	if err := r.from.StartGuest(ctx, machines.Guest{Name: guestName, Demand: "constant:0.02"}); err != nil {
 		return err
 	}
-	for moved := 0; moved < o.migrations; {
-		r, err := moveGuest(ctx, from, to)
-		if err != nil {
-			return fmt.Errorf("after %d migrations: %w", moved, err)
-		}
-		if err := report.AppendResult(o.out, r); err != nil {
-			return err
-		}
-		if r.Figures["lost"] > 0 {
-			return fmt.Errorf("after %d migrations: the VM works on no host", moved)
-		}
-		if r.Figures["moved"] > 0 {
-			from, to = to, from
-			moved++
+	for i := range r.migrations {
+		if err := r.moveGuest(ctx, byHeadroom, r.migrateKVM); err != nil {
+			return fmt.Errorf("migration %d: %w", i+1, err)
 		}
 	}
 	return nil
 }
 
-// moveGuest migrates the guest once and looks for all that may have gone wrong.
-func moveGuest(ctx context.Context, from, to *machines.Machine) (result, error) {
-	r := result{Part: "migrations", Release: from.Release, Figures: map[string]float64{"moved": 0, "double": 0, "lost": 0}}
-	harm, err := machines.CheckMigration(ctx, guestName, from, to, func(last uint64) error {
-		ended, err := from.Migrate(ctx, guestName, to)
-		if err != nil {
+// migration is how an attempt has ended.
+type migration struct {
+	hasMoved   bool
+	seconds    float64
+	downtimeMS *float64
+}
+
+func (r *pair) migrateKVM(ctx context.Context) (migration, error) {
+	ended, err := r.from.Migrate(ctx, guestName, r.to)
+	if err != nil {
+		return migration{}, err
+	}
+	return migration{hasMoved: ended.Outcome == "moved", seconds: ended.Ended.Sub(ended.Started).Seconds(), downtimeMS: ended.BlackoutMS}, nil
+}
+
+// moveGuest migrates the guest once, and looks for all that may have gone wrong.
+func (r *pair) moveGuest(ctx context.Context, tool string, migrate func(context.Context) (migration, error)) error {
+	var m migration
+	var errLost error
+	harm, err := machines.CheckMigration(ctx, guestName, r.from, r.to, func(last uint64) (err error) {
+		if m, err = migrate(ctx); err != nil {
 			return err
 		}
-		r.Figures["s"] = ended.Ended.Sub(ended.Started).Seconds()
-		home := from
-		if ended.Outcome == "moved" {
-			home, r.Figures["moved"] = to, 1
+		if m.hasMoved {
+			r.from, r.to = r.to, r.from
 		}
-		if ended.BlackoutMS != nil {
-			r.Figures["blackout_ms"] = *ended.BlackoutMS
-		}
-		if home.WaitGuestReport(ctx, guestName, last+1) != nil {
-			r.Figures["lost"] = 1
-		}
+		errLost = r.from.WaitGuestReport(ctx, guestName, last+1)
 		return nil
 	})
-	if harm.Double {
-		r.Figures["double"] = 1
+	if err != nil {
+		return err
 	}
-	r.Figures["alarms"] = float64(harm.Alarms)
-	return r, err
+	found := map[string]float64{"attempts": 1, "moved": countTrue(m.hasMoved), "s": m.seconds,
+		"alarms": float64(harm.Alarms), "double": countTrue(harm.Double), "lost": countTrue(errLost != nil)}
+	if m.downtimeMS != nil {
+		found["downtime_ms"] = *m.downtimeMS
+	}
+	return errors.Join(errLost, r.addResult(result{Part: "migrations", Release: r.from.Release, Variant: tool, Figures: found}))
+}
+
+func countTrue(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
 }

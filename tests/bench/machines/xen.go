@@ -6,12 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"headroom/tests/bench/report"
 	"headroom/tests/lab/wire"
 	"headroom/tests/machines"
 )
 
-// reportInterval is short against the blackouts that it measures. A report costs the
+// reportInterval is short against the downtimes that it measures. A report costs the
 // guest 50 ms, and the guest shares the emulated processors with what migrates it.
 const reportInterval = 250 * time.Millisecond
 
@@ -27,14 +26,40 @@ var tools = []string{byHeadroom, byVirsh, byVirshSSH}
 // compareEvery is how many migrations with headroom there are for one with another tool.
 var compareEvery = map[string]int{byHeadroom: 1, byVirsh: 2, byVirshSSH: 10}
 
-// measureMigrations moves the guest with headroom, and now and then with the other tools.
-func (r *pair) measureMigrations(ctx context.Context) error {
+// xenMigrationTime is about how long a migration takes.
+const xenMigrationTime = 70 * time.Second
+
+func (r *pair) measureXen(ctx context.Context) error {
+	r.MeasurePart(ctx, "steal", func() error { return measureXenSteal(ctx, r.options, r.from) })
+	if !r.IsChosen("migrations", "faults") {
+		return nil
+	}
+	if err := r.from.StartGuest(ctx, machines.Guest{Name: guestName, Demand: "constant:0.05", MemoryMiB: 80, Interval: reportInterval}); err != nil {
+		return err
+	}
+	r.MeasurePart(ctx, "migrations", func() error { return r.measureXenMigrations(ctx) })
+	r.MeasurePart(ctx, "faults", func() error { return r.measureFaults(ctx) })
+	return nil
+}
+
+// measureFaults lets something fail in each migration.
+func (r *pair) measureFaults(ctx context.Context) error {
+	return machines.BreakMigrations(ctx, guestName, &r.fault, r.faults, xenMigrationTime, r.from, r.to, func(b machines.BrokenMigration) error {
+		found := map[string]float64{"attempts": 1, "moved": countTrue(b.Outcome == "moved"), "s": b.Seconds, "delay_s": b.Delay.Seconds(),
+			"double": countTrue(b.Double), "lost": countTrue(b.Lost), "leaked": float64(b.Leaked)}
+		return r.addResult(result{Part: "faults", Release: r.release, Variant: b.Fault, Figures: found})
+	})
+}
+
+// measureXenMigrations moves the guest with headroom, and now and then with the other tools.
+func (r *pair) measureXenMigrations(ctx context.Context) error {
 	for i := range r.migrations {
 		for _, tool := range tools {
 			if i%compareEvery[tool] != 0 {
 				continue
 			}
-			if err := r.moveGuest(ctx, tool); err != nil {
+			migrate := func(ctx context.Context) (migration, error) { return r.migrateXen(ctx, tool) }
+			if err := r.moveGuest(ctx, tool, migrate); err != nil {
 				return fmt.Errorf("migration %d with %s: %w", i+1, tool, err)
 			}
 		}
@@ -42,21 +67,10 @@ func (r *pair) measureMigrations(ctx context.Context) error {
 	return nil
 }
 
-// moveGuest migrates the guest, and looks for all that may have gone wrong.
-func (r *pair) moveGuest(ctx context.Context, tool string) error {
-	res := result{Part: "migrations", Tool: tool}
-	harm, err := machines.CheckMigration(ctx, guestName, r.from, r.to, func(uint64) error {
-		begun := time.Now()
-		downtime, err := r.watchDowntime(ctx, func() error { return r.migrateWith(ctx, tool) })
-		res.Seconds, res.DowntimeMS = time.Since(begun).Seconds(), float64(downtime.Milliseconds())
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	res.Alarms, res.Double = harm.Alarms, harm.Double
-	r.from, r.to = r.to, r.from
-	return report.AppendResult(r.out, res)
+func (r *pair) migrateXen(ctx context.Context, tool string) (migration, error) {
+	begun := time.Now()
+	downtime, err := r.watchDowntime(ctx, func() error { return r.migrateWith(ctx, tool) })
+	return migration{hasMoved: err == nil, seconds: time.Since(begun).Seconds(), downtimeMS: new(float64(downtime.Milliseconds()))}, err
 }
 
 func (r *pair) migrateWith(ctx context.Context, tool string) error {
