@@ -37,7 +37,7 @@ type options struct {
 
 // record is what one part has measured, and a line of the file of results.
 type record struct {
-	Part string
+	Part, Commit string
 	// Took is the time since the end of the part before, as parts run in parallel. CPU is counted likewise.
 	Took, CPU time.Duration
 	Site      *result          `json:",omitempty"`
@@ -103,6 +103,7 @@ func (o *options) measure(ctx context.Context, run *runner.Run) (figures, error)
 	earlier = slices.DeleteFunc(keepLatest(earlier), func(r record) bool { return run.IsChosen(r.Part) })
 	for _, r := range earlier {
 		run.Page.AddEarlierRuns(r.Took)
+		run.Page.AddEarlierCommit(r.Commit)
 	}
 	measured, err := o.measureParts(ctx, run)
 	records := keepLatest(append(earlier, measured...))
@@ -131,6 +132,7 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (records []
 		defer mu.Unlock()
 		r.Took, r.CPU = time.Since(lastEnd), runner.CPUTime()-lastCPU
 		lastEnd, lastCPU = lastEnd.Add(r.Took), lastCPU+r.CPU
+		r.Commit = run.Page.Commit()
 		records = append(records, r)
 		if o.out == "" {
 			return nil

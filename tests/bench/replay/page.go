@@ -36,7 +36,7 @@ const method = `- Bursts last 5 to 60 s, two minutes apart on average, and are i
   migration. Those of the last two hours are not judged. Two migrations that could replace each other both count.
 - A VM's minute is slow if it loses over 5 % of its demand, and at least one core-second. A host's loss is divided in proportion to demand.
 - The sites with small hosts use the first such seed that gives 24 VMs and hosts of 10 cores.
-  They were studied, and are in no median.
+  small-1 and -2 were studied, held-out-6 and -7 were not. They are in no median.
 - Each CPU site is replayed in one timing. It repeats exactly, but another timing of the agents can change the loss of a site by a third.
   [The planner's benchmark](planner.md) has means over several.
 `
@@ -68,6 +68,7 @@ func showRecords(page *report.Page, records []record) figures {
 	if harmless != nil {
 		f.NeedlessMigrations = new(float64(harmless.Agents.Migrations))
 	}
+	page.ShowSection("Loss prevented", headlineText, formatHeadline(results, recurring, resources))
 	page.ShowSection("Figures", fmt.Sprintf("Ratios are headroom / a baseline, so above 1 is a loss. The fixed baseline is %s: it relieves hosts above 90 %%. "+
 		"Medians and the worst site compare with the best baseline of each CPU site in hindsight. The run took %.1f minutes of CPU time.",
 		workload.FixedBaseline.String(), cpu.Minutes()), formatFigures(f))
@@ -122,7 +123,7 @@ func formatFigures(f figures) string {
 	addRow("loss prevented at the sites with small hosts, %", 0, f.SmallPrevented)
 	addRow("contention, median of the contended sites", 2, f.Contention)
 	addRow("contention, median of the held-out sites", 2, f.HeldOutContention)
-	addRow("contention, worst site", 2, f.WorstContention)
+	addRow("contention, worst site without those with small hosts", 2, f.WorstContention)
 	addRow("migrations, median of the contended sites", 2, f.Migrations)
 	addRow("migrations, median of the held-out sites", 2, f.HeldOutMigrations)
 	addRow("reversals within two hours, % of all migrations", 1, f.Reversed)

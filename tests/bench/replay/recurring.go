@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,7 +57,7 @@ func (o *options) measureRecurringSite(ctx context.Context, t *testing.T, recipe
 	return r
 }
 
-func showRecurringSites(page *report.Page, results []*recurringResult) recurringFigures {
+func sumRecurring(results []*recurringResult) *recurringResult {
 	sum := &recurringResult{Name: "**sum**", Description: strings.Repeat(" |", 6), Baselines: make([]baseline, len(results[0].Baselines))}
 	for _, r := range results {
 		sum.VMDays += r.VMDays
@@ -65,19 +66,25 @@ func showRecurringSites(page *report.Page, results []*recurringResult) recurring
 		sum.Oracle.Add(r.Oracle)
 		addBaselines(sum.Baselines, r.Baselines)
 	}
+	return sum
+}
+
+func (r *recurringResult) findBaseline(name string) baseline {
+	return r.Baselines[slices.IndexFunc(r.Baselines, func(b baseline) bool { return b.Name == name })]
+}
+
+func showRecurringSites(page *report.Page, results []*recurringResult) recurringFigures {
+	sum := sumRecurring(results)
 	best := findBestBaseline(sum.Baselines)
 	var table strings.Builder
 	table.WriteString("| site | trace | day | seed | VMs | hosts × cores, GiB | mean CPU, % | bursts |" +
 		" without migrations | headroom | best baseline | oracle | headroom / baseline | migrations per VM-day |\n" +
 		"| --- | --- | --: | --: | --: | --- | --: | --: | --: | --: | --: | --: | --: | --: |\n")
 	for _, r := range append(results, sum) {
-		for _, b := range r.Baselines {
-			if b.Name == best.Name {
-				fmt.Fprintf(&table, "| %s | %s | %.0f | %s | %s | %s | %s | %.2f |\n", r.Name, r.Description, r.None.Lost,
-					formatScore(r.Agents), formatScore(b.Score), formatScore(r.Oracle),
-					report.FormatRatio(lossRatio(r.Agents.Lost, b.Lost)), float64(r.Agents.Migrations)/r.VMDays)
-			}
-		}
+		b := r.findBaseline(best.Name)
+		fmt.Fprintf(&table, "| %s | %s | %.0f | %s | %s | %s | %s | %.2f |\n", r.Name, r.Description, r.None.Lost,
+			formatScore(r.Agents), formatScore(b.Score), formatScore(r.Oracle),
+			report.FormatRatio(lossRatio(r.Agents.Lost, b.Lost)), float64(r.Agents.Migrations)/r.VMDays)
 	}
 	page.ShowSection("Recurring load on slow links", "Lost core-seconds / migrations / reversals in three days, "+
 		"on held-out sites of [the planner's benchmark](planner.md#method). "+

@@ -12,6 +12,7 @@ import (
 	"headroom/planner"
 	"headroom/tests/bench/report"
 	"headroom/tests/bench/workload"
+	"headroom/tests/require"
 )
 
 func newCrowdedSite(seconds int) *site { return &site{workload.NewCrowdedSite(seconds)} }
@@ -33,6 +34,7 @@ func TestAgentsAndBaselinesRelieveACrowdedHost(t *testing.T) {
 
 // Hosts and VMs with bursts give the timers of the agents many chances to fire in another order.
 func TestReplayRepeats(t *testing.T) {
+	require.Time(t)
 	s := &site{workload.NewBurstySite(15 * 60)}
 	play := func() (log string, migrations int) {
 		done := s.runAgents(t.Context(), t, planner.ModeAuto)
@@ -123,5 +125,12 @@ func TestFixedBaselineRelievesAQualifiedSite(t *testing.T) {
 		if got := s.playReactive(t.Context(), t); got.Migrations == 0 || got.Lost > s.none.Lost/2 {
 			t.Errorf("%s: the baseline has %v, and no migrations %v", name, got, s.none)
 		}
+	}
+}
+
+func TestHeadlineShowsTheWorstSite(t *testing.T) {
+	got := formatKind([]siteLoss{{none: 9000, agents: 90, baseline: 900}, {isHeldOut: true, none: 1000, agents: 510, baseline: 300}})
+	if want := "2 | 94.0 | 49.0 | 49.0 | 88.0 | 70.0 | 70.0 | 0.50"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -10,8 +10,19 @@ import (
 const gib = 1024 // MiB
 
 // recipes are the sites whose VMs contend for CPU.
-var recipes = workload.FindRecipes("tuning-1", "tuning-2", "tuning-3", "tuning-4", "held-out-2", "held-out-3", "held-out-4",
-	"small-1", "small-2", "overloaded", "ordinary")
+var recipes = slices.Concat(
+	workload.FindRecipes("tuning-1", "tuning-2", "tuning-3", "tuning-4", "held-out-2", "held-out-3", "held-out-4"),
+	findSmallRecipes("small-1", "small-2", "held-out-6", "held-out-7"),
+	workload.FindRecipes("overloaded", "ordinary"))
+
+// findSmallRecipes lets sites count among those with small hosts, also if they are held out.
+func findSmallRecipes(names ...string) []workload.Recipe {
+	found := workload.FindRecipes(names...)
+	for i := range found {
+		found[i].Role = workload.Small
+	}
+	return found
+}
 
 // site is a site that whole agents can play.
 type site struct{ *workload.Site }

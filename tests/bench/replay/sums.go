@@ -82,13 +82,13 @@ func showSums(page *report.Page, results []*result) {
 			return fmt.Sprintf("%.0f | %.1f | %d | %.2f", s.Lost, preventedPercent(s.Lost, sum.None.Lost), s.Migrations, float64(s.Migrations)/sum.VMDays)
 		}
 		addAudit := func(policy string, a audit) {
-			fmt.Fprintf(&b, "| | %s | %s | %d | %d of %d |\n", policy, format(a.Score), a.SlowMinutes, a.Useless, a.Judged)
+			fmt.Fprintf(&b, "| %s | %s | %s | %d | %d of %d |\n", name, policy, format(a.Score), a.SlowMinutes, a.Useless, a.Judged)
 		}
 		fmt.Fprintf(&b, "| %s | no migrations | %s | %d | |\n", name, format(sum.None.Score), sum.None.SlowMinutes)
 		addAudit("headroom", sum.Agents)
 		addAudit("fixed baseline", sum.Fixed)
 		best := findBestBaseline(sum.Baselines)
-		fmt.Fprintf(&b, "| | best single: %s | %s | | |\n", best.Name, format(best.Score))
+		fmt.Fprintf(&b, "| %s | best single: %s | %s | | |\n", name, best.Name, format(best.Score))
 	}
 	addGroup("tuning and held out", sumResults(results, workload.Tuning, workload.HeldOut))
 	addGroup("held out", sumResults(results, workload.HeldOut))
