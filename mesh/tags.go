@@ -54,14 +54,14 @@ func decodeTags(m map[string]string) Tags {
 	if err != nil || version < 0 {
 		version = 0
 	}
-	order, paused := decodePause(m["o"])
-	return Tags{PauseVersion: order, Paused: paused, Version: version, Name: replaceUnprintable(m["n"]), RPCAddr: replaceUnprintable(m["rpc"]),
+	pauseVersion, paused := decodePause(m["o"])
+	return Tags{PauseVersion: pauseVersion, Paused: paused, Version: version, Name: replaceUnprintable(m["n"]), RPCAddr: replaceUnprintable(m["rpc"]),
 		CertFingerprint: replaceUnprintable(m["fp"]), CPUModel: replaceUnprintable(m["cpu"]), Pools: replaceUnprintable(m["p"]),
 		Processor: replaceUnprintable(m["pr"]), Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1",
 		Cordoned: m["c"] == "1", ClosedReason: replaceUnprintable(m["why"]), LacksArbiter: m["na"] == "1", IsRebootPending: m["rb"] == "1"}
 }
 
-// encodePause returns the letter p (paused) or r (resumed) and the order's version.
+// encodePause returns the letter p (paused) or r (resumed) and the command's version.
 func encodePause(version uint64, paused bool) string {
 	if paused {
 		return "p" + strconv.FormatUint(version, 10)

@@ -19,8 +19,8 @@ import (
 const (
 	// balancedEnough is the gap in the share of memory up to which a host does not look for a move.
 	balancedEnough = 0.08
-	// roomyShare is the share of its memory up to which a host is not too full, however empty others are.
-	roomyShare = 0.2
+	// lowMemoryShare is the share of its memory up to which a host is not too full, however empty others are.
+	lowMemoryShare = 0.2
 	// A move gains only by the gap between both hosts, on average during the move, that exceeds a
 	// tolerance: for memory in the share, for cores in the square of the share.
 	memoryTolerance = 0.04
@@ -178,7 +178,7 @@ func compareFullness(a, b *Peer) int {
 }
 
 func (s *source) hasMoreMemoryInUse(than *HostUse) bool {
-	return s.use.MemoryShare() > roomyShare && s.use.MemoryShare()-than.MemoryShare() > balancedEnough
+	return s.use.MemoryShare() > lowMemoryShare && s.use.MemoryShare()-than.MemoryShare() > balancedEnough
 }
 
 func (s *source) hasMoreCoresInUse(than *HostUse) bool {

@@ -77,11 +77,11 @@ func TestVMThatFillsAnyHostStays(t *testing.T) {
 // lxc/incus 3237: the balancer left out servers that were candidates. Here the fullest can give nothing
 // away while its VMs start and stop, and the emptiest can take nothing.
 func TestOtherHostsBalanceBesideTwoThatCannot(t *testing.T) {
-	w := site("builds", "full", "older", "roomy")
+	w := site("builds", "full", "older", "spacious")
 	w.hosts["older"].CPUModel = "older"
 	w.fill("builds", 15, 4)
 	w.fill("full", 12, 4)
-	w.fill("roomy", 2, 4)
+	w.fill("spacious", 2, 4)
 	builds := w.hosts["builds"].VMs
 	for i := range builds {
 		builds[i].Policy.Pin = PinHere
@@ -90,8 +90,8 @@ func TestOtherHostsBalanceBesideTwoThatCannot(t *testing.T) {
 		w.hosts["builds"].VMs = builds[:15-i%2]
 		w.playAll(10*time.Minute, nil)
 	}
-	if full, roomy := w.memoryShare("full"), w.memoryShare("roomy"); full-roomy > 0.13 {
-		t.Errorf("%.2f beside %.2f after an hour", full, roomy)
+	if full, spacious := w.memoryShare("full"), w.memoryShare("spacious"); full-spacious > 0.13 {
+		t.Errorf("%.2f beside %.2f after an hour", full, spacious)
 	}
 }
 

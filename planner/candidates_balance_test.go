@@ -192,12 +192,12 @@ func TestBalanceNeverOutweighsContention(t *testing.T) {
 }
 
 func TestDrainChoosesTheHostWithMoreFreeMemory(t *testing.T) {
-	w := site("leaves", "crowded", "roomy")
-	w.hosts["crowded"].Capacity.Memory, w.hosts["roomy"].Capacity.Memory, w.hosts["leaves"].Draining = 256<<10, 768<<10, true
+	w := site("leaves", "crowded", "spacious")
+	w.hosts["crowded"].Capacity.Memory, w.hosts["spacious"].Capacity.Memory, w.hosts["leaves"].Draining = 256<<10, 768<<10, true
 	w.put("crowded", "c", 0.6, 192)
-	w.put("roomy", "r", 1.3, 64)
+	w.put("spacious", "r", 1.3, 64)
 	w.put("leaves", "vm", 0.2, 16)
-	if d := w.round("leaves"); d.To != "roomy" {
+	if d := w.round("leaves"); d.To != "spacious" {
 		t.Error(explain(d))
 	}
 }

@@ -192,7 +192,7 @@ func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == Refu
 // their moves. It returns that host; empty: there is none. The first move makes this host busier
 // for a moment, so only contention that has begun or keeps recurring is worth it.
 func (s *search) askForSwap() HostID {
-	isShort := s.host.Lack(risk.Present) > 0
+	isShort := s.host.Shortage(risk.Present) > 0
 	if !isShort && !s.hasRecurringContention() {
 		return ""
 	}
@@ -201,7 +201,7 @@ func (s *search) askForSwap() HostID {
 	for i := range s.options {
 		o := &s.options[i]
 		isOther := func(r Refusal) bool { return !r.isForRisk() && r.Kind != RefuseGain }
-		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForCapacity(o) || o.dst.host.Lack(risk.Present) > 0 {
+		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForCapacity(o) || o.dst.host.Shortage(risk.Present) > 0 {
 			continue
 		}
 		isOftenOverloaded := riskMargin(o.dst.host.Limits, o.dst.total.Total) >= 1

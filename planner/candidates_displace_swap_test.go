@@ -15,7 +15,7 @@ func tightSite() *world {
 	return w
 }
 
-func TestTwoVMsAreExchanged(t *testing.T) {
+func TestTwoVMsAreSwapped(t *testing.T) {
 	w := tightSite()
 	migrations := w.playAll(30*time.Minute, nil)
 	if len(migrations) != 2 || migrations[0].To != "a" || migrations[1].To != "b" || w.hosts["a"].findVM(migrations[0].VM) == nil {

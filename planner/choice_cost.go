@@ -107,7 +107,7 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 		s.addCopyCosts(cost, vm, &plan, dst)
 	}
 	s.addLifetimeCost(e, c, copying)
-	e.Waiting = CoreSeconds(s.host.Lack(risk.Present) * copying.Seconds())
+	e.Waiting = CoreSeconds(s.host.Shortage(risk.Present) * copying.Seconds())
 	if dst != nil {
 		s.addDestinationCosts(cost, c, dst)
 		s.addDampingCosts(e, c, dst)

@@ -175,7 +175,9 @@ func (s *source) contentionAt() time.Duration {
 }
 
 // isShortSoon says whether the host lacks something now or within the near forecast.
-func (s *source) isShortSoon() bool { return s.host.Lack(risk.Present)+s.host.Lack(risk.Near) > 0 }
+func (s *source) isShortSoon() bool {
+	return s.host.Shortage(risk.Present)+s.host.Shortage(risk.Near) > 0
+}
 
 // isShortLater says whether the host lacks something in a step of the far forecast.
 func (s *source) isShortLater() bool {

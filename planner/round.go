@@ -294,7 +294,7 @@ func (r *Round) recordStaying(all []candidate) {
 		d.setAction(ActionStuck, "%s, but no other host can take it", r.describeDuty(best))
 	case len(r.shortPools) > 0 && !r.isShortSoon():
 		d.setAction(ActionStuck, "%s", r.describeSpaceObstacle(all))
-	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Lack(risk.Present) == 0):
+	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Shortage(risk.Present) == 0):
 		d.setAction(ActionStay, "%s", r.describeFullness())
 		d.StaysUnbalanced = true
 	case r.describePatience() != "" && (!blocked || hasKind(best.Refusals, RefuseGain)):

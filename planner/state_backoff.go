@@ -95,7 +95,7 @@ func (l *Learned) noteRestart(m PastMigration, method Method) {
 	}
 	l.FailedRestarts = slices.DeleteFunc(slices.Clone(l.FailedRestarts), func(old PastMigration) bool { return old.VM == m.VM })
 	if !m.OK {
-		l.FailedRestarts = lists.Last(append(l.FailedRestarts, m), maxPastMigrations)
+		l.FailedRestarts = lists.Last(append(l.FailedRestarts, m), maxRecentMigrations)
 	}
 }
 

@@ -20,14 +20,14 @@ const LearnedVersion = 1
 var ErrLearnedVersion = errors.New("learned state has another version: start with an empty one")
 
 const (
-	learnRate         = 0.3 // weight of the latest migration
-	maxLinks          = 256
-	maxPastMigrations = 256
-	keepMigrations    = 24 * time.Hour
-	ratioFloor        = 0.25 // limits of the factors that correct predictions
-	ratioCeil         = 8
-	minBandwidth      = BytesPerSecond(1 << 16)
-	keepLinks         = 7 * 24 * time.Hour
+	learnRate           = 0.3 // weight of the latest migration
+	maxLinks            = 256
+	maxRecentMigrations = 256
+	keepMigrations      = 24 * time.Hour
+	ratioFloor          = 0.25 // limits of the factors that correct predictions
+	ratioCeil           = 8
+	minBandwidth        = BytesPerSecond(1 << 16)
+	keepLinks           = 7 * 24 * time.Hour
 	// A shorter or smaller copy tells nothing of the link: most of its time is QEMU's start, and
 	// the search for pages that are not empty.
 	minTellingTime  = 5 * time.Second
@@ -112,7 +112,7 @@ type MigrationResult struct {
 func (l Learned) Note(m MigrationResult) Learned {
 	history := PastMigration{At: m.At, VM: m.VM, Name: m.Name, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
 	l.Recent = append(recentMigrations(l.Recent, m.At), history)
-	l.Recent, l.Links = lists.Last(l.Recent, maxPastMigrations), slices.Clone(l.Links)
+	l.Recent, l.Links = lists.Last(l.Recent, maxRecentMigrations), slices.Clone(l.Links)
 	l.noteRestart(history, m.Method)
 	if m.Method != MethodLive { // its time depends on the disks and on the guest's shutdown
 		return l
@@ -280,6 +280,6 @@ func (l *Learned) UnmarshalJSON(b []byte) error {
 	*l = Learned(w.learnedFields)
 	l.Links = slices.DeleteFunc(l.Links, func(e LinkEstimate) bool { return !(e.Bandwidth >= minBandwidth) })
 	l.SetupTime = max(0, l.SetupTime)
-	l.Links, l.Recent = lists.First(l.Links, maxLinks), lists.Last(l.Recent, maxPastMigrations)
+	l.Links, l.Recent = lists.First(l.Links, maxLinks), lists.Last(l.Recent, maxRecentMigrations)
 	return nil
 }

@@ -71,8 +71,8 @@ func TestLearnedIsBoundedAndShared(t *testing.T) {
 		at := epoch.Add(time.Duration(i) * time.Second)
 		l = l.Note(MigrationResult{At: at, VM: "v", To: HostID(fmt.Sprint(i)), OK: true, Bytes: 1 << 30, CopyTime: time.Minute})
 	}
-	if len(l.Links) != maxLinks || len(l.Recent) != maxPastMigrations {
-		t.Errorf("%d links, %d moves: want %d and %d", len(l.Links), len(l.Recent), maxLinks, maxPastMigrations)
+	if len(l.Links) != maxLinks || len(l.Recent) != maxRecentMigrations {
+		t.Errorf("%d links, %d moves: want %d and %d", len(l.Links), len(l.Recent), maxLinks, maxRecentMigrations)
 	}
 	if l.Links[len(l.Links)-1].Peer != "999" {
 		t.Errorf("the newest peer was dropped")

@@ -187,10 +187,10 @@
           when: ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'yum']
         - name: Look for Incus
           ansible.builtin.stat: {path: /var/lib/incus}
-          register: incus_folder
+          register: incus_directory
         - name: Stop where Incus cannot be held back
           ansible.builtin.fail: {msg: "Upgrade this host yourself, without Incus, and set headroom_upgrade=false."}
-          when: ansible_facts.pkg_mgr not in ['apt', 'dnf', 'dnf5', 'yum'] and incus_folder.stat.exists
+          when: ansible_facts.pkg_mgr not in ['apt', 'dnf', 'dnf5', 'yum'] and incus_directory.stat.exists
         - name: Upgrade with another package manager
           ansible.builtin.package: {name: '*', state: latest}
           when: ansible_facts.pkg_mgr not in ['apt', 'dnf', 'dnf5', 'yum']

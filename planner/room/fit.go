@@ -141,7 +141,7 @@ func (p *packing) findOverload(u *unit, h *host) (none risk.Bound, isFull bool) 
 	switch {
 	case u.from == nil: // a new VM starts on the best host, even if that is short of something
 		return none, false
-	case p.isRoomy(u, h):
+	case p.hasAmpleCapacity(u, h):
 		return none, false
 	case u.fill == 0:
 		return findShortage(&h.load, &u.demand)
@@ -160,9 +160,9 @@ func (p *packing) findOverload(u *unit, h *host) (none risk.Bound, isFull bool) 
 	return none, false
 }
 
-// isRoomy says whether a host would have no risk even if it peaked together with a unit. That spares most
+// hasAmpleCapacity says whether a host would have no risk even if it peaked together with a unit. That spares most
 // looks at the whole week.
-func (p *packing) isRoomy(u *unit, h *host) bool {
+func (p *packing) hasAmpleCapacity(u *unit, h *host) bool {
 	safe := min(h.load.SafeShare(&u.demand), p.policy.High)
 	for b := range h.load.Bounds() {
 		if h.peak+u.peaks[b.Resource]/b.Limit > safe {

@@ -117,7 +117,7 @@ func (p *packing) weighTakers(u *unit) (options []option) {
 	}
 	for _, h := range p.listTakers(u, most) {
 		added := 0.0
-		if !p.isRoomy(u, h) {
+		if !p.hasAmpleCapacity(u, h) {
 			added = p.weighArrival(h.withIsolatedCores(u.needs), &u.demand)
 		}
 		o := p.addCosts(h, u.needs, added, &u.demand)

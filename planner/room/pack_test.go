@@ -83,7 +83,7 @@ func TestDrainLeavesTheCapacityOfALaterOne(t *testing.T) {
 	}
 	first, later := reportOf(hostOf("first", newSized("huge", 26, 0.1), newSized("small", 4, 0.1))), reportOf(hostOf("later", newSized("db", 20, 0.1)))
 	first.Absence, later.Absence = &Absence{OrderedAt: now}, &Absence{OrderedAt: now.Add(time.Second)}
-	reports := []*Sheet{first, later, reportOf(hostOf("roomy", newSized("x", 10, 0.1))), reportOf(hostOf("tight", newSized("y", 24, 3)))}
+	reports := []*Sheet{first, later, reportOf(hostOf("spacious", newSized("x", 10, 0.1))), reportOf(hostOf("tight", newSized("y", 24, 3)))}
 	plan := NewCluster(reports, 0, policy, now).PackDrain(DrainRequest{Host: first.ID, Lasts: time.Hour, OrderedAt: now})
 	if m := plan.Moves[0]; m.Name != "small" || m.HostName != "tight" {
 		t.Errorf("got %+v", plan.Moves)

@@ -141,15 +141,15 @@ func (c *consolidator) assignHosts(st *simulation, vms []int, all bool) ([]Move,
 			continue
 		}
 		if all {
-			c.undoMoves(st, migrations)
+			c.undoMigrations(st, migrations)
 			return nil, false
 		}
 	}
 	return migrations, true
 }
 
-// undoMoves takes VMs back from where assignHosts put them.
-func (c *consolidator) undoMoves(st *simulation, migrations []Move) {
+// undoMigrations takes VMs back from where assignHosts put them.
+func (c *consolidator) undoMigrations(st *simulation, migrations []Move) {
 	for _, m := range migrations {
 		h := &st.hosts[m.To]
 		at := len(h.vms) - 1

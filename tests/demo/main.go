@@ -52,8 +52,8 @@ func run(ctx context.Context, stop func(), bin string, plain, simulate bool) err
 	var results []runResult
 	err := r.runAll(ctx, &results)
 	closeScreen()
-	if r.endPage != nil {
-		r.endPage()
+	if r.stopWebUI != nil {
+		r.stopWebUI()
 	}
 	err = errors.Join(err, s.cleanUp())
 	if err != nil {

@@ -76,10 +76,10 @@ type hostSnapshot struct {
 
 // runner runs the scenario on a testbed and shows snapshots.
 type runner struct {
-	testbed testbed
-	bin     string // the program headroom
-	display func(snapshot)
-	endPage func() // nil until the first agents run
+	testbed   testbed
+	bin       string // the program headroom
+	display   func(snapshot)
+	stopWebUI func() // nil until the first agents run
 
 	mu     sync.Mutex
 	now    snapshot // guarded by mu
@@ -112,8 +112,8 @@ func (r *runner) runScenario(ctx context.Context, t demoRun) (f runResult, err e
 	if err := r.testbed.startRun(ctx, t.mode, r.showStep); err != nil {
 		return f, err
 	}
-	if r.endPage == nil {
-		if r.endPage, err = startPage(ctx, r.bin, r.testbed.socket(), r.showLink); err != nil {
+	if r.stopWebUI == nil {
+		if r.stopWebUI, err = startWebUI(ctx, r.bin, r.testbed.socket(), r.showLink); err != nil {
 			return f, err
 		}
 	}

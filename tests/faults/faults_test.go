@@ -54,8 +54,8 @@ func TestPlanFinish(t *testing.T) {
 		seen := map[Fault]int{}
 		for _, x := range PlanFinish(2*len(kinds), bare) {
 			seen[x.Fault]++
-			silent := x.Fault == LoseReply || x.Fault == CutReply
-			if x.Phase != Finish || x.Bare != bare || x.Duration <= 0 || silent && x.Duration <= 30*time.Second {
+			isReplyLost := x.Fault == LoseReply || x.Fault == CutReply
+			if x.Phase != Finish || x.Bare != bare || x.Duration <= 0 || isReplyLost && x.Duration <= 30*time.Second {
 				t.Errorf("trial %+v", x)
 			}
 		}

@@ -122,8 +122,8 @@ func (s *site) checkCommandsGet(caller *tls.Config, want int) {
 	}
 }
 
-// checkShutOut wants that a caller gets no answer at all.
-func (s *site) checkShutOut(caller *tls.Config) {
+// checkRejected wants that a caller gets no answer at all.
+func (s *site) checkRejected(caller *tls.Config) {
 	s.t.Helper()
 	s.checkCommandsGet(caller, 0)
 	for path, method := range map[string]string{"/v1/status": "GET", "/rpc/v1/directory": "POST"} {
@@ -167,12 +167,12 @@ func tryHostAsOperator(s *site) {
 		URIs:        []*url.URL{{Scheme: "headroom", Host: config.Default().Mesh.Cluster, Path: "/may-order/ann"}},
 	}, host.Leaf, key.Public(), key)
 	s.must(err)
-	s.checkShutOut(showAlways(tls.Certificate{Certificate: [][]byte{forged, host.Certificate[0]}, PrivateKey: key}))
+	s.checkRejected(showAlways(tls.Certificate{Certificate: [][]byte{forged, host.Certificate[0]}, PrivateKey: key}))
 	// It has seen the certificate of an operator who has called it, and shows that before or after its own.
 	path := s.issue(s.cluster, mesh.Operator{Name: "caller"}).path
 	seen, err := tls.LoadX509KeyPair(path, path)
 	s.must(err)
-	s.checkShutOut(showAlways(tls.Certificate{Certificate: [][]byte{seen.Certificate[0], host.Certificate[0]}, PrivateKey: key}))
+	s.checkRejected(showAlways(tls.Certificate{Certificate: [][]byte{seen.Certificate[0], host.Certificate[0]}, PrivateKey: key}))
 	s.checkCommandsGet(showAlways(tls.Certificate{Certificate: [][]byte{host.Certificate[0], seen.Certificate[0]}, PrivateKey: key}), http.StatusNotFound)
 }
 
@@ -207,7 +207,7 @@ func tryReadOnly(s *site) {
 
 func tryExpired(s *site) {
 	keys := s.issue(s.cluster, mesh.Operator{Name: "former", Expires: time.Now().Add(-time.Minute)})
-	s.checkShutOut(keys.raw)
+	s.checkRejected(keys.raw)
 	if _, err := keys.client.Status(s.t.Context()); !errors.Is(err, mesh.ErrOperatorRefused) || !strings.Contains(err.Error(), "expired on") {
 		s.t.Errorf("the operator is told: %v", err)
 	}
@@ -220,7 +220,7 @@ func tryExpired(s *site) {
 
 func tryOtherCluster(s *site) {
 	other := simcluster.NewForTest(s.t, "hv1") // the clusters have the same name
-	s.checkShutOut(s.issue(other, mesh.Operator{Name: "ann"}).raw)
+	s.checkRejected(s.issue(other, mesh.Operator{Name: "ann"}).raw)
 	// Nor does that operator take this host for one of the other cluster.
 	stranger := s.issueFor(other, "ann", mesh.MemberAddress{ID: mesh.HostID(s.victimID), Name: "hv1", RPC: s.addr})
 	if _, err := stranger.client.Status(s.t.Context()); !errors.Is(err, mesh.ErrForeignCertificate) {
@@ -258,7 +258,7 @@ func tryRevoked(s *site) {
 	_, err = authority.RevokeOperator(ctx, "gone", true)
 	s.must(err)
 	checkEnds()
-	s.checkShutOut(gone.raw)
+	s.checkRejected(gone.raw)
 	if _, err := gone.at("hv1").Status(ctx); !errors.Is(err, mesh.ErrOperatorRefused) || errors.Is(err, api.ErrNoAgent) {
 		s.t.Errorf("the operator is told: %v", err)
 	}
@@ -270,7 +270,7 @@ func tryRevoked(s *site) {
 			s.t.Errorf("%s: %v", keys.path, err)
 		}
 	}
-	s.checkShutOut(gone.raw)
+	s.checkRejected(gone.raw)
 }
 
 // refuseOperators fails the test if an operator's request reaches the hostile host.

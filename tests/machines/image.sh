@@ -1,5 +1,5 @@
 #!/bin/bash
-# image.sh RELEASE: build a whole Debian hypervisor in the current folder: RELEASE.raw is
+# image.sh RELEASE: build a whole Debian hypervisor in the current directory: RELEASE.raw is
 # its disk, RELEASE.vmlinuz and RELEASE.initrd start it, and qemu/ holds a QEMU that can
 # run it. Everything comes from this machine's Debian mirror. If RELEASE ends in -xen, the
 # machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt, and

@@ -66,14 +66,14 @@ func hasArrived(ctx context.Context, c *simcluster.Cluster, id string) bool {
 
 // watcher prints what happens on the hosts.
 type watcher struct {
-	out     io.Writer
-	hosts   []*simcluster.Host
-	silent  map[string]bool   // hosts that do not answer
-	printed map[string]string // the last state that was printed of a migration
+	out         io.Writer
+	hosts       []*simcluster.Host
+	unreachable map[string]bool   // hosts that do not answer
+	printed     map[string]string // the last state that was printed of a migration
 }
 
 func newWatcher(out io.Writer, hosts []*simcluster.Host) *watcher {
-	return &watcher{out: out, hosts: hosts, silent: map[string]bool{}, printed: map[string]string{}}
+	return &watcher{out: out, hosts: hosts, unreachable: map[string]bool{}, printed: map[string]string{}}
 }
 
 func (w *watcher) printLine(format string, args ...any) {
@@ -87,10 +87,10 @@ func (w *watcher) update(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil && !w.silent[h.Name] {
+		if err != nil && !w.unreachable[h.Name] {
 			w.printLine("%s does not answer: %v. Its log is %s.", h.Name, err, h.Log)
 		}
-		w.silent[h.Name] = err != nil
+		w.unreachable[h.Name] = err != nil
 		for i := len(migrations) - 1; i >= 0; i-- { // oldest first
 			if m := &migrations[i]; m.Role == "source" {
 				w.printMigration(m)

@@ -22,21 +22,21 @@ var maintenanceSituations = []Situation{
 		play: inOrder(
 			expectMaintenance(`\{h0 done\}\] \[\]\} <nil>`, func(*rolling.Options) {}),
 			expectOutput("h0", "vms", "(?s)db +running.*web +running|web +running.*db +running"),
-			isManagersMove,
+			isManagersMigration,
 		)},
 	{Name: "HA's return after maintenance is not an operator's", guest: underHA, requests: 1, play: inOrder(
 		migrations,
 		changeState(func(s *state) { s.modes["h0"], s.guests[web].evacuatedFrom = maintenanceMode, "h0" }), // the drain was faster than HA
 		retryStep(expectOutput("h1", "doctor web", "h0 is in HA's maintenance mode")),
 		changeState(func(s *state) { s.ha.requests["h0"] = false }),
-		isManagersMove,
+		isManagersMigration,
 		retryStep(expectNoOutput("h0", "doctor web", "moved back")),
 	)},
 	{Name: "HA's failback belongs to no drain", guest: func(g *guest) { g.haState, g.node, g.config["tags"] = "started", "h1", "headroom.pin" },
 		play: inOrder(
 			expectOutput("h1", "drain", "being drained"),
 			changeState(prefersFirstNode),
-			isManagersMove,
+			isManagersMigration,
 			expectOutput("h1", "undrain --return", "no VMs are waiting"),
 		)},
 	{Name: "the quorum needs every vote", guest: underHA, play: inOrder(
@@ -50,7 +50,7 @@ var maintenanceSituations = []Situation{
 	)},
 }
 
-var isManagersMove = inOrder(
+var isManagersMigration = inOrder(
 	retryStep(expectOutput("h1", "migrations -v", `web +h1 +h0 +source +\d +moved .* manager`)),
 	expectNoOutput("h1", "status --json", "by hand"),
 )

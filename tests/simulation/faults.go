@@ -276,5 +276,5 @@ func (w *world) runCommands() {
 			}
 		}
 	}
-	w.schedule(2*time.Duration(w.rng.Float64()*float64(w.rates.order)), w.runCommands)
+	w.schedule(2*time.Duration(w.rng.Float64()*float64(w.rates.command)), w.runCommands)
 }

@@ -128,7 +128,7 @@ type rates struct {
 	maxLate               time.Duration
 	crash                 float64       // of an agent between two effects
 	fault                 time.Duration // between two faults of hosts, networks and disks
-	order                 time.Duration // between two orders of operators
+	command               time.Duration // between two commands of operators
 	forged                float64       // of a digest
 	refuse                float64       // of libvirt, to write a VM's metadata
 	wallJump              time.Duration // largest error of a wall clock
@@ -170,7 +170,7 @@ func drawRates(rng *rand.Rand) rates {
 	r := rates{
 		loss: 0.2 * rng.Float64(), duplicate: 0.1 * rng.Float64(), late: 0.1 * rng.Float64(), maxLate: 45 * time.Second,
 		crash: 0.02 * rng.Float64(), fault: time.Duration(2+rng.IntN(15)) * time.Second,
-		order: time.Duration(2+rng.IntN(10)) * time.Second, drift: 0.01 * rng.Float64(), refuse: 0.2 * rng.Float64(),
+		command: time.Duration(2+rng.IntN(10)) * time.Second, drift: 0.01 * rng.Float64(), refuse: 0.2 * rng.Float64(),
 	}
 	if rng.IntN(2) == 0 {
 		r.forged = rng.Float64()

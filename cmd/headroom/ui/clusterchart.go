@@ -96,11 +96,11 @@ func newClusterChart(l layout, hosts []display.Host, s span, now time.Time) clus
 
 // endWithDemand puts the present demand into the last step, whose mean would lag the figure beside the chart.
 func endWithDemand(v *api.Overview) api.Curve {
-	past := v.Past
-	if n := len(past.Cores); n > 0 {
-		past.Cores = append(slices.Clone(past.Cores[:n-1]), &v.DemandCores)
+	measured := v.Past
+	if n := len(measured.Cores); n > 0 {
+		measured.Cores = append(slices.Clone(measured.Cores[:n-1]), &v.DemandCores)
 	}
-	return past
+	return measured
 }
 
 // addArrows draws the migrations between the rows.

@@ -99,31 +99,31 @@ func (tab operatorTab) photograph(name string) {
 	}
 }
 
-// runAction loads a page until it has the button of an order, clicks that, types into the fields and confirms.
-func (tab operatorTab) runAction(page, order string, fields map[string]string) {
+// runAction loads a page until it has the button of an action, clicks that, types into the fields and confirms.
+func (tab operatorTab) runAction(page, action string, fields map[string]string) {
 	tab.t.Helper()
-	button := `a[href^="/do/` + order + `?"]`
-	waitForPage(tab.t, page+" offers "+order, func() bool {
+	button := `a[href^="/do/` + action + `?"]`
+	waitForPage(tab.t, page+" offers "+action, func() bool {
 		tab.do(chromedp.Navigate(tab.base + page))
 		found, err := chromedp.Run(tab.browser, chromedp.Evaluate[bool]("document.querySelector('"+button+"') !== null"))
 		return err == nil && found
 	})
-	tab.photograph(order + "-page")
+	tab.photograph(action + "-page")
 	tab.do(chromedp.Click(button), chromedp.WaitVisible("form.ask"))
-	tab.confirm(order, fields)
+	tab.confirm(action, fields)
 }
 
 // confirm fills in the open question, and submits it.
-func (tab operatorTab) confirm(order string, fields map[string]string) {
+func (tab operatorTab) confirm(action string, fields map[string]string) {
 	tab.t.Helper()
 	for name, text := range fields {
 		tab.do(chromedp.SendKeys(`form.ask [name="`+name+`"]`, text))
 	}
-	tab.photograph(order + "-question")
+	tab.photograph(action + "-question")
 	tab.do(chromedp.Click("form.ask button"), chromedp.WaitVisible("body:not(:has(form.ask)) footer"))
 }
 
-// TestOperatorInBrowser gives each order to another host than the one that answers the page.
+// TestOperatorInBrowser gives each action to another host than the one that answers the page.
 func TestOperatorInBrowser(t *testing.T) {
 	browser := startBrowser(t)
 	c := startApprovingCluster(t)
@@ -184,7 +184,7 @@ func openPage(t *testing.T, link string) *http.Client {
 	return browser
 }
 
-// checkReadOnlyOperator looks at the pages while each of them has something to order.
+// checkReadOnlyOperator looks at the pages while each of them has an action to offer.
 func checkReadOnlyOperator(t *testing.T, c *simcluster.Cluster) {
 	base, link := serveOperator(t, c, mesh.Operator{Name: "bob", ReadOnly: true})
 	browser := openPage(t, link)
@@ -203,7 +203,7 @@ func checkReadOnlyOperator(t *testing.T, c *simcluster.Cluster) {
 func checkOperatorForms(t *testing.T, c *simcluster.Cluster) {
 	base, link := serveOperator(t, c, mesh.Operator{Name: "cy"})
 	browser := openPage(t, link)
-	for _, f := range []struct{ order, form, want string }{
+	for _, f := range []struct{ action, form, want string }{
 		{"drain", "", "needs a host"}, // and is not for the one that answers the page
 		{"drain", "on=hv9", "hv9"},
 		{"reserve", "on=hv2&name=x&cores=NaN&hours=1", "give the cores as a number"},
@@ -211,9 +211,9 @@ func checkOperatorForms(t *testing.T, c *simcluster.Cluster) {
 		{"add-rule", "on=hv1&what=web1&kind=mode&value=sometimes", `value="sometimes"`},
 	} {
 		form, _ := url.ParseQuery(f.form) // they are valid
-		resp, err := browser.PostForm(base+"/do/"+f.order, form)
+		resp, err := browser.PostForm(base+"/do/"+f.action, form)
 		if status, body := read(t, resp, err); status == http.StatusOK || !strings.Contains(body, f.want) {
-			t.Errorf("%s with %q: %d, and no %q in %s", f.order, f.form, status, f.want, body)
+			t.Errorf("%s with %q: %d, and no %q in %s", f.action, f.form, status, f.want, body)
 		}
 	}
 }

@@ -296,8 +296,8 @@ func (h *Host) Share(scenario int, more *Demand) (share float64) {
 	return share
 }
 
-// Lack returns what the host lacks in a scenario of Series.Ahead, in cores.
-func (h *Host) Lack(scenario int) (cores float64) {
+// Shortage returns what the host lacks in a scenario of Series.Ahead, in cores.
+func (h *Host) Shortage(scenario int) (cores float64) {
 	for b := range h.Bounds() {
 		cores += max(0, b.LoadAt(&h.Demand, scenario)/h.findOnset(&b)-1) * h.Limits[CPU]
 	}

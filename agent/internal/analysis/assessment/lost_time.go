@@ -121,8 +121,8 @@ func NewDisplaced(g usage.Grid, metrics []api.Metric) Displaced {
 	return d
 }
 
-// exchange has the VMs that a host would lose and gain in another placement.
-type exchange struct {
+// placementChange has the VMs that a host would lose and gain in another placement.
+type placementChange struct {
 	*Host
 	leaving, arriving []Displaced
 }
@@ -130,7 +130,7 @@ type exchange struct {
 // sumAddedLoss returns how much more time the VMs would have lost if the displaced ones had been at home, times a sign.
 func sumAddedLoss(hosts []Host, displaced map[Displacement]Displaced, sign float64) (sum api.SavedTime) {
 	for i := range hosts {
-		e := exchange{Host: &hosts[i]}
+		e := placementChange{Host: &hosts[i]}
 		for names, d := range displaced {
 			switch {
 			case len(d.Resources) == 0:
@@ -148,7 +148,7 @@ func sumAddedLoss(hosts []Host, displaced map[Displacement]Displaced, sign float
 }
 
 // sumAddedLoss takes a host whose VMs together lose n seconds in each second to be short of the demand of n of them.
-func (e exchange) sumAddedLoss(source lossSource) (vmSeconds float64) {
+func (e placementChange) sumAddedLoss(source lossSource) (vmSeconds float64) {
 	for step, seconds := range e.Seconds {
 		lost := e.Resources.at(source.loss, step)
 		relief := min(lost, sumAt(e.leaving, source.loss, step))
@@ -162,7 +162,7 @@ func (e exchange) sumAddedLoss(source lossSource) (vmSeconds float64) {
 }
 
 // countExcessVMs returns for how many of the arriving VMs the host has no capacity in a step.
-func (e exchange) countExcessVMs(use api.Metric, step int, hasLoss bool) float64 {
+func (e placementChange) countExcessVMs(use api.Metric, step int, hasLoss bool) float64 {
 	limit, load, arriving := e.Limits[use], e.Resources.at(use, step), sumAt(e.arriving, use, step)
 	isLimitDisproved := load > limit && !hasLoss // as by traffic between the host's own VMs
 	if limit <= 0 || arriving == 0 || isLimitDisproved {

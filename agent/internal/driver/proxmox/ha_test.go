@@ -41,7 +41,7 @@ func TestPreferredNodeDoesNotPreventFailover(t *testing.T) {
 	}
 }
 
-func TestMovesOfHAAreToldFromAnOperators(t *testing.T) {
+func TestMigrationsByHAAreToldFromManualOnes(t *testing.T) {
 	const request = `,{"upid":"r","type":"hamigrate","status":"OK"}`
 	for name, c := range map[string]struct {
 		earlierMode, rule, earlierTask string

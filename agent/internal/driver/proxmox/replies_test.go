@@ -204,17 +204,17 @@ var meanings = map[string]struct {
 	"task-failed-ssh.log":           {readWholeLog, "; Can't connect to destination address using public key."},
 }
 
-// TestRealReplies reads the replies in the folder HEADROOM_REPLIES, which are not part of the project.
+// TestRealReplies reads the replies in the directory HEADROOM_REPLIES, which are not part of the project.
 // `make bench-managers REPLIES=DIR` runs it. A reply whose meaning is not known here fails.
 func TestRealReplies(t *testing.T) {
-	folder := os.Getenv("HEADROOM_REPLIES")
-	files, err := os.ReadDir(folder)
+	directory := os.Getenv("HEADROOM_REPLIES")
+	files, err := os.ReadDir(directory)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range slices.DeleteFunc(files, func(f os.DirEntry) bool { return filepath.Ext(f.Name()) == ".txt" }) {
 		t.Run(file.Name(), func(t *testing.T) {
-			text, err := os.ReadFile(filepath.Join(folder, file.Name()))
+			text, err := os.ReadFile(filepath.Join(directory, file.Name()))
 			meaning, isKnown := meanings[file.Name()]
 			if err != nil || !isKnown {
 				t.Fatalf("its meaning is known: %v; %v", isKnown, err)

@@ -11,9 +11,9 @@ import (
 
 var linkPattern = regexp.MustCompile(`http://\S+/open/\S+`)
 
-// startPage runs `headroom ui` and calls show with its link, and with the next one when a
+// startWebUI runs `headroom ui` and calls show with its link, and with the next one when a
 // browser has used it. The returned function ends it.
-func startPage(ctx context.Context, bin, socket string, show func(link string)) (end func(), err error) {
+func startWebUI(ctx context.Context, bin, socket string, show func(link string)) (end func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	cmd := exec.CommandContext(ctx, bin, "--socket", socket, "ui")
 	cmd.WaitDelay = time.Second
