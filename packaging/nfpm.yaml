@@ -35,6 +35,7 @@ overrides:
       postinstall: packaging/rpm/postinst
       preremove: packaging/rpm/prerm
     depends:
+      - glibc >= 2.34
       - systemd
     recommends:
       - (libvirt-daemon-kvm or incus)
@@ -45,46 +46,46 @@ contents:
   - src: dist/package/headroom
     dst: /usr/bin/headroom
     file_info: {mode: 0755}
-  - src: packaging/headroom.service
+  - src: dist/package/packaging/headroom.service
     dst: /usr/lib/systemd/system/headroom.service
-  - src: packaging/headroom-ui.service
+  - src: dist/package/packaging/headroom-ui.service
     dst: /usr/lib/systemd/system/headroom-ui.service
-  - src: packaging/web.yml
+  - src: dist/package/packaging/web.yml
     dst: /usr/share/headroom/web.yml
-  - src: packaging/headroom-sleep.path
+  - src: dist/package/packaging/headroom-sleep.path
     dst: /usr/lib/systemd/system/headroom-sleep.path
-  - src: packaging/headroom-sleep.service
+  - src: dist/package/packaging/headroom-sleep.service
     dst: /usr/lib/systemd/system/headroom-sleep.service
-  - src: packaging/headroom-awake.service
+  - src: dist/package/packaging/headroom-awake.service
     dst: /usr/lib/systemd/system/headroom-awake.service
-  - src: packaging/headroom-renew@.service
+  - src: dist/package/packaging/headroom-renew@.service
     dst: /usr/lib/systemd/system/headroom-renew@.service
-  - src: packaging/headroom-renew@.timer
+  - src: dist/package/packaging/headroom-renew@.timer
     dst: /usr/lib/systemd/system/headroom-renew@.timer
-  - src: packaging/headroom-generator
+  - src: dist/package/packaging/headroom-generator
     dst: /usr/lib/systemd/system-generators/headroom-generator
     file_info: {mode: 0755}
-  - src: packaging/headroom.sysusers
+  - src: dist/package/packaging/headroom.sysusers
     dst: /usr/lib/sysusers.d/headroom.conf
-  - src: packaging/headroom.toml
+  - src: dist/package/packaging/headroom.toml
     dst: /usr/share/headroom/headroom.toml # Debian's postinst copies it
-  - src: packaging/headroom.toml
+  - src: dist/package/packaging/headroom.toml
     dst: /etc/headroom/headroom.toml
     type: config|noreplace
     packager: rpm
-  - src: packaging/headroom.cil
+  - src: dist/package/packaging/headroom.cil
     dst: /usr/share/selinux/packages/headroom.cil
     packager: rpm
-  - src: packaging/firewalld.xml
+  - src: dist/package/packaging/firewalld.xml
     dst: /usr/lib/firewalld/services/headroom.xml
-  - src: packaging/monitoring/rules.yml
+  - src: dist/package/packaging/monitoring/rules.yml
     dst: /usr/share/headroom/rules.yml
-  - src: packaging/monitoring/dashboard.json
+  - src: dist/package/packaging/monitoring/dashboard.json
     dst: /usr/share/headroom/dashboard.json
-  - src: packaging/handlers/notify-mail
+  - src: dist/package/packaging/handlers/notify-mail
     dst: /usr/share/headroom/notify-mail
     file_info: {mode: 0755}
-  - src: packaging/handlers/notify-webhook
+  - src: dist/package/packaging/handlers/notify-webhook
     dst: /usr/share/headroom/notify-webhook
     file_info: {mode: 0755}
   - src: dist/package/man/
@@ -94,6 +95,10 @@ contents:
     dst: /usr/share/bash-completion/completions/headroom
   - src: dist/package/completion/_headroom
     dst: /usr/share/zsh/vendor-completions/_headroom
+    packager: deb
+  - src: dist/package/completion/_headroom
+    dst: /usr/share/zsh/site-functions/_headroom
+    packager: rpm
   - src: dist/package/changelog.gz
     dst: /usr/share/doc/headroom/changelog.gz
   - src: dist/package/changelog.Debian.gz
@@ -102,5 +107,5 @@ contents:
   - src: dist/package/doc/
     dst: /usr/share/doc/headroom/
     type: tree
-  - src: packaging/copyright
+  - src: dist/package/packaging/copyright
     dst: /usr/share/doc/headroom/copyright

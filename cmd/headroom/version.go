@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -38,6 +39,9 @@ type buildVersion struct {
 	Go       string `json:"go"`
 }
 
+// packageVersion is set by the linker if a packager has given PACKAGE_VERSION.
+var packageVersion string
+
 // readVersion reads what the go command stored in the program. The fields stay
 // empty in a build from outside a git checkout.
 func readVersion() buildVersion {
@@ -49,6 +53,7 @@ func readVersion() buildVersion {
 	if info.Main.Version != "" {
 		v.Version = strings.Trim(info.Main.Version, "()") // "(devel)" without git
 	}
+	v.Version = cmp.Or(packageVersion, v.Version)
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

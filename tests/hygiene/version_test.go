@@ -19,7 +19,12 @@ func TestPackageVersionRisesWithEachCommit(t *testing.T) {
 			git commit -q --allow-empty --no-gpg-sign -m commit
 			[ -z "$tag" ] || git tag "$tag"
 			"$0"
-		done`
+		done
+		git commit -q --allow-empty --no-gpg-sign -m commit
+		git tag --no-sign -m candidate v1.1.0-rc1
+		"$0"
+		git tag v1.1.0
+		"$0"`
 	command := exec.CommandContext(t.Context(), "sh", "-ec", script, checkout.Path(".ci/version"))
 	command.Dir = t.TempDir()
 	out, err := command.Output()
@@ -33,7 +38,26 @@ func TestPackageVersionRisesWithEachCommit(t *testing.T) {
 		}
 		previous = version
 	}
-	if previous != "1.0.1" {
-		t.Errorf("the tag v1.0.1 gives %s", previous)
+	if previous != "1.1.0" {
+		t.Errorf("the tag v1.1.0 gives %s", previous)
+	}
+}
+
+func TestPackageVersionOfASourceArchiveMustBeGiven(t *testing.T) {
+	for _, c := range []struct {
+		given, want string
+		isValid     bool
+	}{
+		{"", "make deb PACKAGE_VERSION=", false},
+		{"latest", "want a version", false},
+		{"v1.2.3-rc1", "1.2.3~rc1\n", true},
+	} {
+		command := exec.CommandContext(t.Context(), checkout.Path(".ci/version"))
+		command.Dir = t.TempDir()
+		command.Env = append(command.Environ(), "PACKAGE_VERSION="+c.given)
+		out, err := command.CombinedOutput()
+		if (err == nil) != c.isValid || !strings.Contains(string(out), c.want) {
+			t.Errorf("%q gives %q and %v, want %q", c.given, out, err, c.want)
+		}
 	}
 }
