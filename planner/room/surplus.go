@@ -83,7 +83,7 @@ func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 			return off, ""
 		}
 		more := append(slices.Clone(off), h.ID)
-		if lacks := s.findShortage(c, more); lacks == "" {
+		if lacks := s.describeShortage(c, more); lacks == "" {
 			off = more
 		} else {
 			limit = cmp.Or(limit, lacks) // that of the smallest host, which is the easiest to do without
@@ -123,8 +123,8 @@ func (h *host) whyNotEmptied() string {
 	return ""
 }
 
-// findShortage returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
-func (s *failoverCheck) findShortage(c *Cluster, off []planner.HostID) (lacks string) {
+// describeShortage returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
+func (s *failoverCheck) describeShortage(c *Cluster, off []planner.HostID) (lacks string) {
 	gone := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return !slices.Contains(off, h.ID) })
 	migrations, lacks := s.packCase(c, lossCase{lost: gone}).listMigrations(isAnyUnit)
 	if lacks != "" {
