@@ -74,18 +74,18 @@ func (j *sleepJudge) restartAll() {
 // then lack cores, and a VM that can run anywhere is on one that does.
 func (j *sleepJudge) playSurge() {
 	const factor = 4
-	var lack float64
+	var shortage float64
 	var canLeave bool
 	for _, b := range j.listBins(j.listOff()...) {
 		_, cores := b.sumUse()
-		lack += factor*cores - b.Cores
+		shortage += factor*cores - b.Cores
 		canLeave = canLeave || factor*cores > b.Cores && slices.ContainsFunc(b.vms, func(vm VMSpec) bool {
 			return vm.mayLeave() && !vm.NeedsNewCPU && len(vm.OnHosts) == 0 && !slices.ContainsFunc(b.vms, func(o VMSpec) bool { return o.With != "" })
 		})
 	}
 	j.surge.Store(factor)
-	if lack > 0 && canLeave {
-		j.expectWake(fmt.Sprintf("the awake hosts lack %.1f cores", lack))
+	if shortage > 0 && canLeave {
+		j.expectWake(fmt.Sprintf("the awake hosts lack %.1f cores", shortage))
 	} else {
 		j.Pass(15 * time.Minute)
 	}

@@ -118,7 +118,7 @@ func TestRollingMaintenanceKeepsCordonsAndSkipsCurrentHosts(t *testing.T) {
 }
 
 func TestRollingMaintenanceWakesSleepingHosts(t *testing.T) {
-	runRoomy(t, "auto", 4, func(s *Site) {
+	runIdleHosts(t, "auto", 4, func(s *Site) {
 		s.awaitSleepingHosts(1)
 		rig := s.NewRollingRig()
 		rig.NewOperator().expectRun("{hv1 done} {hv2 done} {hv3 done} {hv4 done}", 4, func(c *rolling.Conductor) { c.Timeout = time.Hour })

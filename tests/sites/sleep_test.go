@@ -14,8 +14,8 @@ import (
 	"headroom/tests/require"
 )
 
-// runRoomy runs some equal hosts that have passed their trials, each with one idle VM of 16 GiB.
-func runRoomy(t *testing.T, mode string, hosts int, fn func(*Site)) {
+// runIdleHosts runs some equal hosts that have passed their wake tests, each with one idle VM of 16 GiB.
+func runIdleHosts(t *testing.T, mode string, hosts int, fn func(*Site)) {
 	require.Time(t)
 	t.Parallel()
 	Run(t, mode, func(s *Site) {
@@ -60,7 +60,7 @@ func (h *Host) requestSleep() {
 }
 
 func TestOneOfThreeHostsSleepsAndIsNoFailure(t *testing.T) {
-	runRoomy(t, "auto", 3, func(s *Site) {
+	runIdleHosts(t, "auto", 3, func(s *Site) {
 		awake, off := s.awaitSleepingHosts(1)
 		s.Pass(40 * time.Minute)
 		if _, now := s.splitByPower(); !slices.Equal(now, off) || len(s.ListSuccessfulMigrations()) > 1 {
@@ -77,7 +77,7 @@ func TestOneOfThreeHostsSleepsAndIsNoFailure(t *testing.T) {
 }
 
 func TestModeAdviseLeavesTheSleepToAnOperator(t *testing.T) {
-	runRoomy(t, "advise", 3, func(s *Site) {
+	runIdleHosts(t, "advise", 3, func(s *Site) {
 		s.Pass(20 * time.Minute)
 		if p := s.Hosts[0].askPower(); !p.IsAdvised || len(p.Sleepers)+len(s.ListMigrations()) > 0 {
 			t.Fatalf("it says %s after %d migrations", formatJSON(p), len(s.ListMigrations()))
@@ -113,7 +113,7 @@ func TestNoSleepWithoutItsFileAndAWakeTest(t *testing.T) {
 }
 
 func TestNextSleepingHostIsWokenAndKnowsTheOther(t *testing.T) {
-	runRoomy(t, "advise", 5, func(s *Site) {
+	runIdleHosts(t, "advise", 5, func(s *Site) {
 		s.WarmUp()
 		deaf, next, lost, last := s.Hosts[0], s.Hosts[1], s.Hosts[2], s.Hosts[3]
 		next.requestSleep()
@@ -136,7 +136,7 @@ func TestNextSleepingHostIsWokenAndKnowsTheOther(t *testing.T) {
 }
 
 func TestPlaceWakesAHostOnlyForACommand(t *testing.T) {
-	runRoomy(t, "advise", 3, func(s *Site) {
+	runIdleHosts(t, "advise", 3, func(s *Site) {
 		s.WarmUp()
 		asked, sleepingHost := s.Hosts[0], s.Hosts[2]
 		sleepingHost.requestSleep()
@@ -168,7 +168,7 @@ func TestReservationAndPlannedDrainWakeASleepingHost(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runRoomy(t, "advise", 3, func(s *Site) {
+			runIdleHosts(t, "advise", 3, func(s *Site) {
 				s.WarmUp()
 				s.Hosts[2].requestSleep()
 				s.Pass(time.Minute)
@@ -182,7 +182,7 @@ func TestReservationAndPlannedDrainWakeASleepingHost(t *testing.T) {
 }
 
 func TestOperatorsDrainAndARestartEndTheWayToSleep(t *testing.T) {
-	runRoomy(t, "advise", 3, func(s *Site) {
+	runIdleHosts(t, "advise", 3, func(s *Site) {
 		s.WarmUp()
 		h := s.Hosts[0]
 		Ask[api.Power](h, "POST /power/sleep", api.SleepRequest{})
@@ -200,7 +200,7 @@ func TestOperatorsDrainAndARestartEndTheWayToSleep(t *testing.T) {
 }
 
 func TestAnswersSayThatAHostSleeps(t *testing.T) {
-	runRoomy(t, "advise", 3, func(s *Site) {
+	runIdleHosts(t, "advise", 3, func(s *Site) {
 		s.WarmUp()
 		h := s.Hosts[0]
 		s.Hosts[2].requestSleep()
@@ -232,7 +232,7 @@ func TestAnswersSayThatAHostSleeps(t *testing.T) {
 
 // TestHostLeavesAndJoinsWhileOthersSleep also stands for a new host, whose agent runs alone from its installation on.
 func TestHostLeavesAndJoinsWhileOthersSleep(t *testing.T) {
-	runRoomy(t, "advise", 5, func(s *Site) {
+	runIdleHosts(t, "advise", 5, func(s *Site) {
 		s.WarmUp()
 		h := s.Hosts[0]
 		restart := func(isAlone bool) {
@@ -257,7 +257,7 @@ func TestHostLeavesAndJoinsWhileOthersSleep(t *testing.T) {
 
 // TestNoHostPutsAnotherToSleep lets a host that was taken over tell all that it can about a stopped one.
 func TestNoHostPutsAnotherToSleep(t *testing.T) {
-	runRoomy(t, "advise", 4, func(s *Site) {
+	runIdleHosts(t, "advise", 4, func(s *Site) {
 		s.WarmUp()
 		liar, witness, stopped, sleepingHost := s.Hosts[0], s.Hosts[1], s.Hosts[2], s.Hosts[3]
 		sleepingHost.requestSleep()

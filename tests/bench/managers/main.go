@@ -74,9 +74,9 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string
 	// The situations mostly wait, so they are played beside Incus. The hundred processes of the
 	// part "calls" are not: emulated members need those cores for their heartbeats.
 	situations := sync.OnceValues(func() (result, error) { return playSituations(ctx, o) })
-	var standIn sync.WaitGroup
+	var mock sync.WaitGroup
 	if run.IsChosen("proxmox") && run.IsChosen("calm", "advice", "incus") {
-		standIn.Go(func() { _, _ = situations() }) // the part "proxmox" takes them
+		mock.Go(func() { _, _ = situations() }) // the part "proxmox" takes them
 	}
 	var incus incusCluster
 	for i, measure := range []func(*pair, context.Context) (result, error){(*pair).measureCalm, (*pair).followAdvice, (*pair).measureMigrations} {
@@ -89,7 +89,7 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string
 		})
 	}
 	errDown := incus.stopMachines()
-	standIn.Wait()
+	mock.Wait()
 	measurePart("proxmox", situations)
 	measurePart("calls", func() (result, error) { return countCalls(ctx, o) })
 	measurePart("copies", func() (result, error) { return timeCopies(ctx, o) })

@@ -68,8 +68,8 @@ func (all results) mergeFigures() map[string]*float64 {
 			out[name] = &value
 		}
 	}
-	if standIn, incus := out["calls_per_minute"], out["incus_calls_per_minute"]; standIn != nil && incus != nil {
-		*standIn = max(*standIn, *incus)
+	if mock, incus := out["calls_per_minute"], out["incus_calls_per_minute"]; mock != nil && incus != nil {
+		*mock = max(*mock, *incus)
 	}
 	if ofCommands, ofGuide := out["advice_harmed"], out["leftovers_harmed"]; ofCommands != nil && ofGuide != nil {
 		*ofCommands += *ofGuide

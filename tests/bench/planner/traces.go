@@ -38,7 +38,7 @@ const (
 var baselines = simulate.Rivals()
 
 // variant is headroom with faults. These take long, so each runs only on
-// the roomy set without traffic of some traces.
+// the ample set without traffic of some traces.
 type variant struct {
 	name    string
 	options simulate.Options
@@ -224,8 +224,8 @@ func compareOnTrace(o options, t trace) ([]setResult, error) {
 	if err := b.runAll(); err != nil {
 		return nil, err
 	}
-	if roomy, tight := &out[0], &out[1]; len(roomy.Smaller) > 0 {
-		roomy.Smaller[tight.Hosts] = tight.Totals[ours].Contention
+	if ample, tight := &out[0], &out[1]; len(ample.Smaller) > 0 {
+		ample.Smaller[tight.Hosts] = tight.Totals[ours].Contention
 	}
 	return out, nil
 }
