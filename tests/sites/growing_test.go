@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/tests/require"
 )
 
 func (h *Host) askWhatIf(s api.Scenario) api.Capacity {
@@ -16,6 +17,7 @@ func (h *Host) askWhatIf(s api.Scenario) api.Capacity {
 
 // Three hosts of 100 GiB have 120 GiB of VMs, and get 4 GiB more each day. So N+1 is lost in 21 days.
 func TestRunwayAndItsExtension(t *testing.T) {
+	require.Time(t)
 	g := Growing{HistoryDays: 20}
 	for i := range 3 {
 		g.Hosts = append(g.Hosts, HostSpec{Name: fmt.Sprint("hv", i+1), Cores: 16, GiB: 100.5})

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/tests/require"
 )
 
 // demandByAge is in cores, by the time since the start of the site at midnight. Negative ages are the history.
@@ -113,6 +114,7 @@ func TestKnownPeakIsSatOutUntilItOutlastsItsHistory(t *testing.T) {
 }
 
 func TestOverloadThatOnlyResemblesAKnownPeakIsRelieved(t *testing.T) {
+	require.Time(t)
 	for name, c := range map[string]struct {
 		demand demandByAge
 		begins time.Duration // a minute
@@ -143,6 +145,7 @@ func TestHostSaysThatItConfirmsAnOverload(t *testing.T) {
 }
 
 func TestKnownPeakIsSatOutDespiteOtherCircumstances(t *testing.T) {
+	require.Time(t)
 	busyAfterwards := func(age time.Duration) float64 { return max(slightPeak(age), dailyPeak(4, 7, 20, 5*60)(age)) }
 	for name, c := range map[string]struct {
 		demand      demandByAge

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/internal/hostmodel"
+	"headroom/tests/require"
 )
 
 func runAdvised(t *testing.T, fn func(*resourceSite)) {
@@ -41,17 +42,18 @@ func TestContentionIsSilencedByResource(t *testing.T) {
 
 // The cluster's small VMs are busy routers. All VMs have two days of history.
 func TestSlotsNeverGrowWithSizeOrInTheWorstCase(t *testing.T) {
+	require.Time(t)
 	runAdvised(t, func(s *resourceSite) {
-		past := make([]history.Point, 600)
-		for i := range past {
-			past[i] = history.Point{At: s.began.Add(time.Duration(i-len(past)) * 5 * time.Minute), Mean: 0.2, P95: 0.2, N: 300}
+		points := make([]history.Point, 600)
+		for i := range points {
+			points[i] = history.Point{At: s.began.Add(time.Duration(i-len(points)) * 5 * time.Minute), Mean: 0.2, P95: 0.2, N: 300}
 		}
 		for _, name := range []string{"hv1", "hv2"} {
 			vms := slices.Concat(cloneVMs(name+"-router", 2, VMSpec{VCPUs: 1, GiB: 1}, steadily(need{Threads: 0.2, Send: 200e6})),
 				cloneVMs(name+"-app", 4, VMSpec{VCPUs: 4, GiB: 8}, steadily(need{Threads: 0.2, Send: 1e6})))
 			h := s.AddHostWithoutAgent(HostSpec{Name: name, Cores: 32, GiB: 256, Model: &hostmodel.Host{Uplink: TenGigabit}, VMs: vms})
 			for _, vm := range vms {
-				if err := h.Store.Import(history.Key{VM: vm.Name, Signal: history.CPUDemand}, past); err != nil {
+				if err := h.Store.Import(history.Key{VM: vm.Name, Signal: history.CPUDemand}, points); err != nil {
 					s.T.Fatal(err)
 				}
 			}
@@ -91,6 +93,7 @@ func (s *resourceSite) measureLoss(d time.Duration) (vmSeconds float64) {
 // The truth is the loss before the plan is applied, less that in an equal time afterwards. Agents see only a part of
 // the time that is lost to memory and network, so there the lower bound is from the loss that the same report shows.
 func TestBenefitCoversEachResource(t *testing.T) {
+	require.Time(t)
 	for name, c := range map[string]struct {
 		busy  need
 		saved func(api.SavedTime) float64
@@ -131,6 +134,7 @@ func TestBenefitCoversEachResource(t *testing.T) {
 }
 
 func TestAllWaitIsAvoidableIfEmptyHostsCouldTakeIt(t *testing.T) {
+	require.Time(t)
 	for spareCores, want := range map[float64]float64{32: 1, 6: 6 / 12.8} {
 		Run(t, "advise", func(s *Site) {
 			s.addHosts([]HostSpec{{Name: "hv1", Cores: 16, GiB: 64, VMs: cloneVMs("web", 32, VMSpec{VCPUs: 1, GiB: 1, Cores: 0.9}, nil)},

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/internal/hostmodel"
+	"headroom/tests/require"
 )
 
 type need = hostmodel.Need
@@ -161,6 +162,7 @@ func TestLearnedDiskLimitBlocksNothing(t *testing.T) {
 
 // During a rebuild the disk delivers 100 MB/s. Later its VMs read 320 MB/s, which it serves well.
 func TestRebuildTeachesNoLastingLimit(t *testing.T) {
+	require.Time(t)
 	for name, isReported := range map[string]bool{"md": true, "RAID controller": false} {
 		t.Run(name, func(t *testing.T) {
 			runResources(t, func(s *resourceSite) {
@@ -281,6 +283,7 @@ func TestThreadsThatShareCoresAreRelieved(t *testing.T) {
 
 // The backup visits one host after the other for ten minutes. No VM ever waits for it.
 func TestHarmlessBackupMovesNothing(t *testing.T) {
+	require.Time(t)
 	for name, backup := range map[string]need{"host": {Threads: 6}, "qemu": {QEMUThreads: 2.5}} {
 		t.Run(name, func(t *testing.T) {
 			runResources(t, func(s *resourceSite) {
@@ -326,6 +329,7 @@ func TestBackupOfShutOffVMMovesNothing(t *testing.T) {
 
 // Each minute a CI runner starts on a random host. It keeps two cores busy, and is destroyed after two to five minutes.
 func TestShortLivedVMsAreNotMigrated(t *testing.T) {
+	require.Time(t)
 	runResources(t, func(s *resourceSite) {
 		s.hasHistory = true
 		for _, prefix := range []string{"app", "web"} {

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"headroom/tests/require"
 )
 
 // The VMs of a1 need a CPU that only a2 has too. Ten older hosts are emptier than a2.
 func TestUnsuitableHostsDoNotHideTheOneThatFits(t *testing.T) {
+	require.Time(t)
 	for _, c := range []struct {
 		strategy  string
 		coresOfVM float64

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"headroom/internal/hostmodel"
+	"headroom/tests/require"
 )
 
 // A disk of 500 MB/s slows to a fifth during three minutes of high load. Later its VMs read 280 MB/s, which it serves well.
 func TestOneStallCausesNoLaterMigrations(t *testing.T) {
+	require.Time(t)
 	for name, burst := range map[string]need{"writing": {Write: 30e6}, "reading": {Read: 30e6}} {
 		t.Run(name, func(t *testing.T) {
 			runResources(t, func(s *resourceSite) {

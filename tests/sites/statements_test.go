@@ -24,11 +24,11 @@ func TestMigrationBeforeARealOverloadIsNoFalseAlarm(t *testing.T) {
 					{Name: "web1", VCPUs: 16, GiB: 12, Demand: sale}, {Name: "web2", VCPUs: 16, GiB: 12, Demand: sale}}})
 				s.AddHost(HostSpec{Name: "hv2", Cores: 64, GiB: 384})
 				time.Sleep(25 * time.Minute)
-				moves := s.ListSuccessfulMigrations()
-				if len(moves) != 1 {
-					s.T.Fatalf("want one migration: %+v", moves)
+				migrations := s.ListSuccessfulMigrations()
+				if len(migrations) != 1 {
+					s.T.Fatalf("want one migration: %+v", migrations)
 				}
-				o := Ask[api.Explanation](hv1, "GET /explain/"+moves[0].DecisionID, nil).Outcome
+				o := Ask[api.Explanation](hv1, "GET /explain/"+migrations[0].DecisionID, nil).Outcome
 				if o == nil || o.Help != string(planner.HelpYes) {
 					s.T.Errorf("without the migration hv1 would need 37 of its 32 cores, but the verdict is %+v", o)
 				}
