@@ -88,8 +88,7 @@ func TestRollingMaintenanceWorksWithEarlierReleases(t *testing.T) {
 	release, c := buildRelease(t, "120bf4de"), requireLab(t)
 	current := c.Nodes[0].Program
 	for _, n := range c.Nodes {
-		n.Program = release
-		t.Cleanup(func() { n.Program = current })
+		useProgram(t, n, release)
 	}
 	checkRollingMaintenance(newStorageSite(t), current)
 }

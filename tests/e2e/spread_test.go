@@ -10,24 +10,32 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/host"
+	"headroom/tests/cluster"
 	"headroom/tests/lab"
 )
 
-// TestEmptyHostJoinsAndFills gives each host memory for four VMs, and two hosts three quiet ones each. When
-// the agent of the third starts, it gets one from each of them, and then nothing moves any more.
-func TestEmptyHostJoinsAndFills(t *testing.T) {
-	c := requireLab(t)
+const fillingVMs = 6
+
+// fillTwoHosts gives two hosts three quiet VMs each, and returns settings with which each host has memory for four.
+func fillTwoHosts(t *testing.T, c *cluster.Cluster) map[string]string {
 	measured, err := host.New(host.Options{}).Status() // the lab's hosts share this machine
 	if err != nil {
 		t.Fatal(err)
 	}
 	settings := map[string]string{"forecast.warmup": "5", "forecast.boot_time": `"0s"`, "planner.high": "", "planner.refusal_backoff": `"1s"`,
 		"planner.reserve_memory_mib": strconv.Itoa(int(measured.Memory.CapacityMiB-measured.Memory.HugePagesMiB()) - 4*lab.DefaultMemory - 8)}
-	if err := c.Configure("auto", settings); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 6 {
+	for i := range fillingVMs {
 		createVMs(t, c, i%2, lab.VMOptions{Name: fmt.Sprint("vm", i), Demand: "constant:0.01"})
+	}
+	return settings
+}
+
+// TestEmptyHostJoinsAndFills starts the agent of the empty host last. It gets one VM from each other host,
+// and then nothing moves any more.
+func TestEmptyHostJoinsAndFills(t *testing.T) {
+	c := requireLab(t)
+	if err := c.Configure("auto", fillTwoHosts(t, c)); err != nil {
+		t.Fatal(err)
 	}
 	if err := errors.Join(c.Nodes[0].Start(t.Context()), c.Nodes[1].Start(t.Context())); err != nil {
 		t.Fatal(err)
