@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"regexp"
 
 	"headroom/tests/bench/report"
@@ -79,6 +80,9 @@ func measure(ctx context.Context, o options) (figures, error) {
 	}
 	results, err := report.ReadResults[result](o.out)
 	for _, r := range results {
+		if r.Commit == "" {
+			return figures{}, fmt.Errorf("%s has results of an unknown commit; remove those lines", o.out)
+		}
 		o.Page.AddEarlierCommit(r.Commit)
 	}
 	for _, s := range sections {
@@ -90,6 +94,10 @@ func measure(ctx context.Context, o options) (figures, error) {
 }
 
 func measureParts(ctx context.Context, o options) (errs error) {
+	isForeign := o.hasXen() && o.IsChosen("install", "sampler") || !o.hasXen() && o.IsChosen("faults")
+	if isForeign && !o.IsWhole() {
+		return errors.New("install and sampler need KVM, and faults need Xen; change -only or -release")
+	}
 	if o.hasXen() {
 		return measurePair(ctx, o)
 	}

@@ -44,8 +44,12 @@ func (r *pair) measureKVMMigrations(ctx context.Context) error {
 		return err
 	}
 	for i := range r.migrations {
+		source := r.from
 		if err := r.moveGuest(ctx, byHeadroom, r.migrateKVM); err != nil {
 			return fmt.Errorf("migration %d: %w", i+1, err)
+		}
+		if r.from == source {
+			return fmt.Errorf("migration %d: the guest has stayed", i+1)
 		}
 	}
 	return nil

@@ -29,16 +29,27 @@ var compareEvery = map[string]int{byHeadroom: 1, byVirsh: 2, byVirshSSH: 10}
 // xenMigrationTime is about how long a migration takes.
 const xenMigrationTime = 70 * time.Second
 
+// measureXen ends at the first error, which may have left the guests anywhere.
 func (r *pair) measureXen(ctx context.Context) error {
-	r.MeasurePart(ctx, "steal", func() error { return measureXenSteal(ctx, r.options, r.from) })
+	if r.IsChosen("steal") {
+		if err := measureXenSteal(ctx, r.options, r.from); err != nil {
+			return fmt.Errorf("steal: %w", err)
+		}
+	}
 	if !r.IsChosen("migrations", "faults") {
 		return nil
 	}
 	if err := r.from.StartGuest(ctx, machines.Guest{Name: guestName, Demand: "constant:0.05", MemoryMiB: 80, Interval: reportInterval}); err != nil {
 		return err
 	}
-	r.MeasurePart(ctx, "migrations", func() error { return r.measureXenMigrations(ctx) })
-	r.MeasurePart(ctx, "faults", func() error { return r.measureFaults(ctx) })
+	if r.IsChosen("migrations") {
+		if err := r.measureXenMigrations(ctx); err != nil {
+			return err
+		}
+	}
+	if r.IsChosen("faults") {
+		return r.measureFaults(ctx)
+	}
 	return nil
 }
 
