@@ -76,7 +76,7 @@ test-machines: deps deb machine-images ## test the package on whole Debian machi
 
 test-release: deps build deb machine-images ## run the tests that CI leaves out; needs root and the git history, takes hours
 	@.ci/deps release
-	HEADROOM_REQUIRE=lab,history,ansible,migrations $(GO) test -v -timeout 1h -run 'SlowFaults|Releases|Playbook|Examples' -p 1 ./tests/e2e ./tests/proxmox
+	HEADROOM_REQUIRE=lab,history,ansible,migrations $(GO) test -v -timeout 1h -run 'SlowFaults|Release|Playbook|Examples' -p 1 ./tests/hygiene ./tests/e2e ./tests/proxmox
 	HEADROOM_REQUIRE=machines,migrations,ansible $(GO) test -v -timeout 4h ./tests/machines
 
 # The groups are those of the tests that CI runs. The first run on a machine takes some minutes.
@@ -183,7 +183,7 @@ bench-machines: deps deb ## measure the package on whole Debian machines with KV
 
 bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes hours (ARGS='-only steal' for a part)
 	@.ci/deps machines
-	@$(GO) run ./tests/bench/machines -release bookworm-xen -moves 20 -doc tests/bench/results/machines.md $(ARGS)
+	@$(GO) run ./tests/bench/machines -release bookworm-xen -moves 20 -out bin/xen.jsonl -doc tests/bench/results/xen.md $(ARGS)
 
 SCHEMA ?=
 bench-managers: deps build deb ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)

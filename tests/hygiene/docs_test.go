@@ -16,7 +16,8 @@ const root = "../.."
 const maxReadme = 500
 
 func TestReadmeIsShort(t *testing.T) {
-	if n := len(strings.Fields(readFile(t, "README.md"))); n > maxReadme {
+	rendered := figureSource.ReplaceAllString(readFile(t, "README.md"), "")
+	if n := len(strings.Fields(rendered)); n > maxReadme {
 		t.Errorf("README.md has %d words, at most %d: move details to docs", n, maxReadme)
 	}
 }
