@@ -27,6 +27,7 @@ func testDriver(t *testing.T, shared ...string) (*hypervisor.Libvirt, hypervisor
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		removeTestMetadata(t)
 		if err := d.Close(); err != nil {
 			t.Errorf("close: %v", err)
 		}
@@ -236,5 +237,24 @@ func TestAbsentDaemonIsNoError(t *testing.T) {
 	}
 	if _, _, err := d.Lookup(t.Context(), "x"); !errors.Is(err, hypervisor.ErrNotConnected) {
 		t.Errorf("look up: %v", err)
+	}
+}
+
+// removeTestMetadata cleans the domain "test", unless it is gone. libvirt resets it only once its event loop
+// has released the last connection, which can be after the next test has connected.
+func removeTestMetadata(t *testing.T) {
+	conn, err := libvirt.NewConnect("test:///default")
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	defer conn.Close()
+	dom, err := conn.LookupDomainByName("test")
+	if err != nil {
+		return
+	}
+	defer dom.Free()
+	for _, impact := range []libvirt.DomainModificationImpact{libvirt.DOMAIN_AFFECT_CONFIG, libvirt.DOMAIN_AFFECT_LIVE} {
+		_ = dom.SetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, "", "", hypervisor.MetadataURI, impact) // it may be transient or shut off
 	}
 }
