@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"headroom/agent/history"
+	"headroom/tests/require"
 )
 
 // TestReportOfAdvice: a host in mode advise runs short. The report says what the VMs lacked,
 // and that the move would have spared them most of it.
 func TestReportOfAdvice(t *testing.T) {
+	require.Time(t)
 	inFleet(t, 2, "advise", func(f *fleet) {
 		f.hosts[0].store.SetSeries(history.Key{VM: history.HostKey, Signal: history.CPUUnserved}, func(time.Time) float64 { return 0.5 })
 		rising := func(d time.Duration) float64 { return min(1.5, 0.4+d.Minutes()*0.1) }

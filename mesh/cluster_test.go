@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"headroom/tests/require"
 )
 
 func TestClusterSeesJoinLeaveAndFailure(t *testing.T) {
@@ -171,6 +173,7 @@ func TestPartsFindEachOther(t *testing.T) {
 }
 
 func TestPacketLossDoesNotFailMembers(t *testing.T) {
+	require.Time(t)
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(20)
 		events, _ := all[7].Subscribe(256)

@@ -7,10 +7,13 @@ import (
 	"runtime/pprof"
 	"strings"
 	"testing"
+
+	"headroom/tests/require"
 )
 
 // TestOverwrittenDataGivesItsCapacityBack writes 200 MB to the same 5 MB of blobs.
 func TestOverwrittenDataGivesItsCapacityBack(t *testing.T) {
+	require.Time(t)
 	s := openTest(t, t.TempDir(), &clock{now: epoch}, nil)
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 250_000)
 	for i := range 800 {

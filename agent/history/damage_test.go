@@ -98,6 +98,7 @@ func expectJournal(t *testing.T, files damage.Files, want map[string]string) {
 // TestInterruptedCommitIsNoDamage interrupts commits before and after they reach the log. The
 // restarts cause compactions, some of which drop the latest commit.
 func TestInterruptedCommitIsNoDamage(t *testing.T) {
+	require.Time(t)
 	dir := t.TempDir()
 	for run := range 8 {
 		j, err := OpenJournal(dir)

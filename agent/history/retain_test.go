@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"headroom/tests/require"
 )
 
 func TestRetentionDropsOldChunksLogsAndVMs(t *testing.T) {
@@ -80,6 +82,7 @@ func TestTiersOfAnEarlierConfigurationAreSwept(t *testing.T) {
 // TestAClockThatJumpsDeletesNothing: it is 100 days ahead when sweeps are due, before and after
 // a restart, and right again within the day.
 func TestAClockThatJumpsDeletesNothing(t *testing.T) {
+	require.Time(t)
 	for _, restartAfter := range []int{-1, 0, 60, sweepEvery + 1} { // seconds since the jump; -1 is never
 		c := &clock{now: epoch}
 		dir := t.TempDir()

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"headroom/cmd/headroom/internal/cli"
+	"headroom/tests/require"
 )
 
 func TestMaintainStopsAndContinues(t *testing.T) {
+	require.Time(t)
 	useOperatorHome(t)
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	c := startCapacityCluster(t, "advise")

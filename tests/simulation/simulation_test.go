@@ -96,6 +96,7 @@ func TestMutants(t *testing.T) {
 // TestHerdBound makes 20 of 100 hosts hot at once. Hardly any first candidate may refuse,
 // and no destination may be overrun, whether it has room for one VM or for three.
 func TestHerdBound(t *testing.T) {
+	require.Time(t)
 	for _, scale := range []int{1, 2} {
 		var sum HerdResult
 		for seed := range uint64(20) {

@@ -6,9 +6,11 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/hypervisor"
+	"headroom/tests/require"
 )
 
 func TestHistoryFollowsAVMThatOthersMove(t *testing.T) {
+	require.Time(t)
 	restartElsewhere := func(s *Site) error {
 		err := s.Hosts[0].driver.Destroy(s.T.Context(), "web")
 		s.Hosts[1].AddVM(s.vms["web"])

@@ -15,6 +15,7 @@ import (
 // TestRestrictionsOfCommands tests the rows of the cause table that no planning round decides. In each case db
 // goes to hv1, which costs the cluster N+1: the VM large then has no other host.
 func TestRestrictionsOfCommands(t *testing.T) {
+	require.Time(t)
 	commands := map[planner.Cause]func(hv1, hv2 *Host){
 		planner.CauseManual: func(hv1, hv2 *Host) { hv2.sendByHand("db", hv1) },
 		planner.CauseReturn: func(hv1, _ *Host) { Ask[api.Return](hv1, "POST /drain/return", nil) },

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/tests/require"
 )
 
 var vmWithoutConsent = VMSpec{VCPUs: 4, GiB: 4, HasLocalDisk: true}
 
 func TestApprovingADiskStepIsTheConsent(t *testing.T) {
+	require.Time(t)
 	runResources(t, func(s *resourceSite) {
 		hv1 := s.addDiskHost("db", vmWithoutConsent)
 		s.addQuietHost(vmWithoutConsent)

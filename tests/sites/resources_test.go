@@ -214,6 +214,7 @@ func TestSlowSharedStorageMovesNothing(t *testing.T) {
 }
 
 func TestSaturatedUplinkIsRelieved(t *testing.T) {
+	require.Time(t)
 	for name, c := range map[string]struct {
 		neighbour, host need
 		rise            float64
@@ -263,6 +264,7 @@ func TestMigrationEndsBeforeMemoryRunsOut(t *testing.T) {
 }
 
 func TestGuestsThatSwapBehindBalloonsAreRelieved(t *testing.T) {
+	require.Time(t)
 	runResources(t, func(s *resourceSite) {
 		s.Config.Planner.MemoryOvercommit = 1.5
 		s.addOvercommitted(hostmodel.Host{BalloonsAt: 0.8}, 11, 13)
@@ -272,6 +274,7 @@ func TestGuestsThatSwapBehindBalloonsAreRelieved(t *testing.T) {
 
 // In the end 24 busy threads share 16 cores, and each runs at 75 % of its speed. hv2 has 13 idle cores.
 func TestThreadsThatShareCoresAreRelieved(t *testing.T) {
+	require.Time(t)
 	runResources(t, func(s *resourceSite) {
 		s.hasHistory = true
 		model, vm := hostmodel.Host{SiblingYield: 0.25}, VMSpec{VCPUs: 8, GiB: 4}

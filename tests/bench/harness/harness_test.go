@@ -6,6 +6,7 @@ import (
 
 	"headroom/planner/simulate"
 	"headroom/tests/bench/workload"
+	"headroom/tests/require"
 )
 
 func learnBurstySite(t *testing.T) (*workload.Site, Knowledge) {
@@ -19,6 +20,7 @@ func learnBurstySite(t *testing.T) (*workload.Site, Knowledge) {
 }
 
 func TestHarness(t *testing.T) {
+	require.Time(t)
 	s, known := learnBurstySite(t)
 
 	t.Run("runs repeat and relieve the site", func(t *testing.T) {

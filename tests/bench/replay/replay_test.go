@@ -18,6 +18,7 @@ import (
 func newCrowdedSite(seconds int) *site { return &site{workload.NewCrowdedSite(seconds)} }
 
 func TestAgentsAndBaselinesRelieveACrowdedHost(t *testing.T) {
+	require.Time(t)
 	s := newCrowdedSite(workload.FastSettleSeconds + 60)
 	done := s.runAgents(t.Context(), t, planner.ModeAuto)
 	if got := s.JudgeMigrations(done.migrations); len(done.migrations) != 1 || got.Lost != 0 {
@@ -107,6 +108,7 @@ func TestStoredPartsAddUp(t *testing.T) {
 
 // Two groups of VMs send at different times, so two VMs of each on each host avoid all shortage.
 func TestFixedBaselineRelievesAQualifiedSite(t *testing.T) {
+	require.Time(t)
 	recorded := make([]recordedDay, multiPoolVMs)
 	for vm := range recorded {
 		recorded[vm].vcpus = 2

@@ -140,6 +140,7 @@ func TestImportReadsOrRefuses(t *testing.T) {
 // TestImportFromPrometheus reads two days from a real Prometheus, whose data promtool made
 // from what an exporter for libvirt would have said.
 func TestImportFromPrometheus(t *testing.T) {
+	require.Time(t)
 	require.Program(t, "prometheus")
 	socket, vm := clitest.StartHost(t)
 	dir := t.TempDir()
