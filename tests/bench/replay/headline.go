@@ -16,7 +16,7 @@ type siteLoss struct {
 	none, agents, baseline float64
 }
 
-func (l *siteLoss) add(other siteLoss) {
+func (l *siteLoss) addLoss(other siteLoss) {
 	l.none += other.none
 	l.agents += other.agents
 	l.baseline += other.baseline
@@ -67,9 +67,9 @@ func formatHeadline(results []*result, recurring []*recurringResult, resources [
 func formatKind(sites []siteLoss) string {
 	var all, heldOut siteLoss
 	for _, site := range sites {
-		all.add(site)
+		all.addLoss(site)
 		if site.isHeldOut {
-			heldOut.add(site)
+			heldOut.addLoss(site)
 		}
 	}
 	formatPolicy := func(lost func(siteLoss) float64) string {
