@@ -129,6 +129,11 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (figures, e
 	if o.days < 1 {
 		return figures{}, errors.New("-days must be 1 or more")
 	}
+	if o.cache != "" {
+		if err := os.MkdirAll(o.cache, 0o755); err != nil {
+			return figures{}, fmt.Errorf("-cache: %w", err)
+		}
+	}
 	var r results
 	for i, p := range benchmarkParts() {
 		if i < usualParts || !run.IsWhole() {

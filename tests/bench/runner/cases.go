@@ -84,7 +84,9 @@ func (c *Cases[T]) ByName() map[string]*T {
 
 // IsOpen reports whether a case lacks a final result.
 func (c *Cases[T]) IsOpen(name string) bool {
-	result := c.ByName()[name]
+	c.mu.Lock()
+	result := c.latest[name]
+	c.mu.Unlock()
 	return result == nil || c.MayRepeat != nil && c.MayRepeat(result)
 }
 
