@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -81,7 +82,13 @@ func (r *pair) measureXenMigrations(ctx context.Context) error {
 func (r *pair) migrateXen(ctx context.Context, tool string) (migration, error) {
 	begun := time.Now()
 	downtime, err := r.watchDowntime(ctx, func() error { return r.migrateWith(ctx, tool) })
-	return migration{hasMoved: err == nil, seconds: time.Since(begun).Seconds(), downtimeMS: new(float64(downtime.Milliseconds()))}, err
+	m := migration{hasMoved: true, seconds: time.Since(begun).Seconds()}
+	if errors.Is(err, errNoReport) {
+		m.downtimeMS = new(float64(arrivalLimit.Milliseconds())) // at least; moveGuest finds out whether the guest is lost
+		return m, nil
+	}
+	m.downtimeMS = new(float64(downtime.Milliseconds()))
+	return m, err
 }
 
 func (r *pair) migrateWith(ctx context.Context, tool string) error {
@@ -122,13 +129,15 @@ func (r *pair) watchDowntime(ctx context.Context, migrate func() error) (time.Du
 		case <-arrived:
 		case err = <-errs:
 		case <-time.After(arrivalLimit):
-			err = fmt.Errorf("the guest does not work on %s after %v", r.to.Name(), arrivalLimit)
+			err = errNoReport
 		}
 	}
 	stop()
 	watches.Wait()
 	return first.Sub(last), err
 }
+
+var errNoReport = errors.New("the guest does not report from its destination")
 
 // arrivalLimit is how long a guest may take to work on after its migration.
 const arrivalLimit = 2 * time.Minute
