@@ -78,6 +78,8 @@ type source struct {
 	busy    *risk.Busy // of host; nil until the first candidate
 	// expectsShortage is true if the present demand or a forecast exceeds a limit.
 	expectsShortage bool
+	// isShortInBurst is true if a recent burst would not fit. No forecast shows the next one, and it would be sat out.
+	isShortInBurst bool
 	// peakEndsAt and confirmsAt are as in Decision.
 	peakEndsAt, confirmsAt time.Time
 	// measured caches findMeasuredHost.
@@ -130,6 +132,7 @@ func newLeanSource(now time.Time, h Host, p Policy) *source {
 	s.shortPools = h.listShortPools()
 	s.host = h.stayingRiskHost(now, s.demands)
 	s.expectsShortage = s.isShortSoon() || s.isShortLater()
+	s.isShortInBurst = s.host.IsShortInRecentBurst()
 	s.setPayback(h.findPayback(&s.host.Demand))
 	return s
 }
@@ -198,7 +201,8 @@ func (s *source) leastGain(cause Cause) CoreSeconds {
 	cores, horizon := s.host.Limits[risk.CPU], min(time.Hour, s.h.forecastHorizon(s.loads.grid))
 	least := max(s.p.Price(), s.wishes.minGain, CoreSeconds(s.wishes.minGainShare*cores*horizon.Seconds()))
 	isForCPU := cause == CauseContention && s.total.MainResource() == risk.CPU
-	if !isForCPU || s.wishes.hasLeastGain || s.expectsShortage {
+	hasEvidence := s.expectsShortage || s.isShortInBurst && !s.host.IsPatient
+	if !isForCPU || s.wishes.hasLeastGain || hasEvidence {
 		return least
 	}
 	return max(least, s.p.Price()*CoreSeconds(min(leastGainPrices, cores)))

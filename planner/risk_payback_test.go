@@ -244,6 +244,40 @@ func TestNoMigrationForATrifle(t *testing.T) {
 	}
 }
 
+// A burst that resembles an earlier one is sat out, so the host must make way for it beforehand.
+func TestRecentBurstThatWouldNotFitIsNoTrifle(t *testing.T) {
+	const steps, level = 24, 6
+	for name, c := range map[string]struct {
+		ages           []int // of the steps in which both VMs needed more
+		wantsMigration bool
+	}{
+		"just now":            {[]int{0}, true},
+		"ten minutes ago":     {[]int{2}, true},
+		"a plateau that fits": {[]int{3, 4, 5}, false},
+		"40 minutes ago":      {[]int{7, 9}, false},
+	} {
+		w := site("a", "b")
+		w.policy.Strategy = StrategyRelieve
+		for _, h := range w.hosts {
+			h.Capacity.CPU = 16
+		}
+		for _, id := range []VMID{"web", "db"} {
+			seen := &w.put("a", id, level, 1).Observed.CPU
+			seen.Past, seen.PastUntil = slices.Repeat([]float32{level}, steps), w.now
+			for _, age := range c.ages {
+				seen.Past[steps-1-age] = 7.9
+			}
+		}
+		d := w.round("a")
+		if price := w.policy.Price(); d.Inputs.Risk < 2*price || d.Inputs.Risk > leastGainPrices*price {
+			t.Errorf("%s: with a risk of %v, the least gain does not decide", name, d.Inputs.Risk)
+		}
+		if (d.To != "") != c.wantsMigration {
+			t.Errorf("%s:\n%s", name, explain(d))
+		}
+	}
+}
+
 // A little too much memory already makes a host swap, so even a small risk of it is no trifle.
 func TestSmallRiskOfSwappingIsWorthAMigration(t *testing.T) {
 	w := site("a", "b")

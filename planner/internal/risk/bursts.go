@@ -43,3 +43,24 @@ func (h *Host) SafeShare(more *Demand) float64 {
 	}
 	return share
 }
+
+const (
+	// recentSteps is how many steps of the history IsShortInRecentBurst searches: half an hour.
+	recentSteps = 6
+	// burstShare is the share of a burst's height that its step shows; see predict.PastLevel.
+	burstShare = 0.5
+)
+
+// IsShortInRecentBurst reports whether the host would lack CPU if a recent burst came again now. A burst is a step
+// above both its neighbours. One that spans two steps is missed, because it looks like a longer and lower surge.
+func (h *Host) IsShortInRecentBurst() bool {
+	history := h.Demand[CPU].History
+	present := h.Demand.At(CPU, Present)
+	var rise float32
+	after := float32(present)
+	for step := len(history) - 1; step >= max(1, len(history)-recentSteps); step-- {
+		rise = max(rise, history[step]-max(history[step-1], after))
+		after = history[step]
+	}
+	return present+float64(rise)/burstShare > h.Limits[CPU]
+}
