@@ -35,7 +35,9 @@ func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, advice planner.C
 	d.ID = fmt.Sprintf("%s-%d", d.Host, d.At.UnixNano())
 	d.Action, d.DecidingFactor = planner.ActionMove, nil
 	d.Reason = "an operator applied the advice: " + decisiontext.OfCause(d)
+	a.pendingAdvice.Add(1)
 	if err := a.startMigration(ctx, vm, advice.Destinations, *d, operatorName); err != nil {
+		a.pendingAdvice.Add(-1)
 		return err
 	}
 	if isStanding {
@@ -45,6 +47,7 @@ func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, advice planner.C
 	select {
 	case a.appliedAdvice <- advice:
 	default:
+		a.pendingAdvice.Add(-1)
 		a.log.Warn("the loop is too slow, and misses an approved migration", "vm", vm.Name)
 	}
 	_ = a.driver.AwaitLeases(ctx) // so that the next approval sees the migration; it only fails when the agent stops
@@ -54,6 +57,6 @@ func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, advice planner.C
 // noteAppliedAdvice lets the rest of the VM's affinity group follow it, and measures the effect.
 func (l *loop) noteAppliedAdvice(advice planner.Conclusion) {
 	now := time.Now()
-	l.state = l.state.NoteConclusion(now, advice, l.a.policy())
+	l.endPendingAdvice(now, advice, l.a.policy())
 	l.outcomes.Expect(advice.Decision, now, l.vms.TotalUnserved())
 }

@@ -150,6 +150,8 @@ type Agent struct {
 	farForecasts     chan vms.FarForecasts
 	departed         chan departedVM
 	appliedAdvice    chan planner.Conclusion
+	// pendingAdvice counts the approved migrations that are starting, or that wait in appliedAdvice.
+	pendingAdvice atomic.Int32
 
 	roundRequests     chan struct{} // asks for a decision before the next round
 	inventoryRequests chan struct{} // asks for an inventory soon

@@ -42,7 +42,7 @@ type loop struct {
 	lookahead    time.Duration       // likewise
 	decidedAt    time.Time
 	proposing    bool // the candidates of a decision are being probed
-	// heldChanges of state wait for the conclusion of that decision.
+	// heldChanges of state wait for the conclusion of that decision, or of an approved migration.
 	heldChanges []stateChange
 }
 

@@ -88,6 +88,7 @@ func (l *loop) decide(ctx context.Context, host planner.Host, now time.Time) {
 		now = l.decidedAt.Add(time.Nanosecond)
 	}
 	l.decidedAt = now
+	l.applyHeldChanges() // they may have waited for an approved migration that did not start
 	l.state.Answers = a.commands.Answers(now)
 	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
 	l.risk = round.Decision.Inputs.Risk
@@ -166,29 +167,6 @@ func (l *loop) finishProposal(p proposal) {
 	}
 	l.outcomes.Expect(*d, now, l.vms.TotalUnserved())
 	a.publish("decision", string(d.VM), "move "+d.VMName+" to "+a.cluster.HostName(d.To)+": "+d.Reason)
-}
-
-// stateChange is what the start or the refusal of a migration does to the planner's state.
-type stateChange func(planner.State) planner.State
-
-// changeState applies a change, but not before the conclusion of a decision that is being probed.
-// The driver can report on that decision's migration first, and the conclusion would then undo the change.
-func (l *loop) changeState(change stateChange) {
-	if l.proposing {
-		l.heldChanges = append(l.heldChanges, change)
-		return
-	}
-	l.state = change(l.state)
-}
-
-// endProposing applies a conclusion to the planner's state, and then the changes that have waited for it.
-func (l *loop) endProposing(now time.Time, c planner.Conclusion, policy planner.Policy) {
-	l.state = l.state.NoteConclusion(now, c, policy)
-	for _, change := range l.heldChanges {
-		l.state = change(l.state)
-	}
-	l.heldChanges = nil
-	l.proposing = false
 }
 
 // recordDecision keeps a decision, and reports whether its result differs from that of
