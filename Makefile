@@ -65,7 +65,7 @@ lab-down: build ## remove all labs, also after a crash
 
 ## Test
 
-quick: ## run the tests that need no lab, without the long ones
+quick: ## run the short unit, compatibility and hygiene tests
 	@.ci/test quick
 
 test: deps build ## run all tests but those on whole machines; needs root
