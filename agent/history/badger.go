@@ -218,21 +218,12 @@ func reserveFile(path string) error {
 		return fmt.Errorf("stat %s: %w", path, err)
 	}
 	if !hasHoles(&st) { // a file system may accept fallocate and reserve nothing; then every flush gets here
-		cacheInSmallPages(f, st.Size)
+		disableReadahead(path)
 	}
 	return nil
 }
 
 func hasHoles(st *unix.Stat_t) bool { return st.Blocks*512 < st.Size }
-
-// cacheInSmallPages fills the page cache for a new memory-mapped log. Readahead would do that with large folios,
-// and each sync would then write a whole folio of up to 2 MiB for a few new bytes. The effect ends if the kernel reclaims the pages.
-func cacheInSmallPages(f *os.File, size int64) {
-	const window = 128 << 10 // the kernel may ignore the rest of a longer range
-	for offset := int64(0); offset < size; offset += window {
-		_ = unix.Fadvise(int(f.Fd()), offset, window, unix.FADV_WILLNEED) // only an optimisation
-	}
-}
 
 // checkSpace returns ErrDiskFull if too little is free for a write. It includes the space
 // that Badger's next compaction needs for copies of level 0 and the level below.

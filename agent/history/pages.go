@@ -59,14 +59,34 @@ func findMappings(dir string, tables []badger.TableInfo) map[uint64]mapping {
 	for _, m := range readOwnMappings() {
 		byPath[m.Pathname] = mapping{m.StartAddr, m.EndAddr - m.StartAddr}
 	}
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = resolved
-	}
+	dir = resolvePath(dir)
 	byID := map[uint64]mapping{}
 	for _, t := range tables {
 		byID[t.ID] = byPath[table.NewFilename(t.ID, dir)]
 	}
 	return byID
+}
+
+// disableReadahead makes the kernel cache a memory-mapped log in single pages. Readahead would use large folios, and each
+// sync would then write up to 2 MiB for a few new bytes. The advice is harmless if the address has been reused meanwhile.
+func disableReadahead(path string) {
+	path = resolvePath(path)
+	for _, m := range readOwnMappings() {
+		if m.Pathname == path {
+			_, _, _ = unix.Syscall(unix.SYS_MADVISE, m.StartAddr, m.EndAddr-m.StartAddr, unix.MADV_RANDOM) // only an optimisation
+		}
+	}
+}
+
+// resolvePath returns a path as the list of mappings has it.
+func resolvePath(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	return path
 }
 
 // readOwnMappings returns nothing if /proc cannot be read.
