@@ -43,7 +43,7 @@ type result struct {
 	Figures map[string]float64 `json:"figures"`
 }
 
-const pageSummary = "The Debian package on whole machines with Debian's own kernel and systemd, and with KVM or, by `make bench-xen`, Xen. " +
+const pageSummary = "The Debian package on whole machines with Debian's own kernel and systemd, and with KVM or Xen. " +
 	"Their processors are emulated, so times are many times longer than on real ones. Ratios and counts remain valid."
 
 func main() {
@@ -61,6 +61,9 @@ func main() {
 		Parts: []string{"install", "sampler", "steal", "migrations", "faults"},
 		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
 			o.Run = run
+			if o.hasXen() {
+				run.Page = report.NewPage("Xen", pageSummary, "make bench-xen")
+			}
 			return measure(ctx, o)
 		},
 	})
