@@ -42,7 +42,8 @@ var sections = []section{
 	{"faults", "Faults", "Each row counts the migrations with one kind of fault. " +
 		"The last of each kind strikes while the guest is stopped for its last pages, and any others are spread over the copy. " +
 		"No VM may run twice or be lost, and no lease may leak. A VM that dies with its host does not count as lost.",
-		slices.Concat(outcomeColumns, []column{{"leaked leases", "leaked", "%.0f", sumFigures}, {"longest time with recovery, s", "s", "%.0f", largestFigure}})},
+		slices.Concat(outcomeColumns, []column{{"leaked leases", "leaked", "%.0f", sumFigures},
+			{"longest time with recovery, s", "s", "%.0f", largestFigure}})},
 }
 
 var outcomeColumns = []column{{"migrations", "attempts", "%.0f", sumFigures}, {"completed", "moved", "%.0f", sumFigures},
