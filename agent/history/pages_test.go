@@ -21,9 +21,7 @@ func readWrittenBytes(t *testing.T) uint64 {
 func TestSyncWritesLittleAfterThePageCacheIsReclaimed(t *testing.T) {
 	const syncs, blobSize, maxAmplification = 100, 32 << 10, 3
 	dir := t.TempDir()
-	s, err := Open(Options{Dir: dir, Logger: discardLog()})
-	must(t, err)
-	defer s.Close()
+	s := openTest(t, dir, &clock{now: epoch}, nil)
 	for _, path := range findFiles(dir, "*.mem") {
 		log, err := os.Open(path)
 		must(t, err)

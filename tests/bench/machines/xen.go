@@ -82,13 +82,10 @@ func (r *pair) measureXenMigrations(ctx context.Context) error {
 func (r *pair) migrateXen(ctx context.Context, tool string) (migration, error) {
 	begun := time.Now()
 	downtime, err := r.watchDowntime(ctx, func() error { return r.migrateWith(ctx, tool) })
-	m := migration{hasMoved: true, seconds: time.Since(begun).Seconds()}
 	if errors.Is(err, errNoReport) {
-		m.downtimeMS = new(float64(arrivalLimit.Milliseconds())) // at least; moveGuest finds out whether the guest is lost
-		return m, nil
+		downtime, err = arrivalLimit, nil // at least; moveGuest finds out whether the guest is lost
 	}
-	m.downtimeMS = new(float64(downtime.Milliseconds()))
-	return m, err
+	return migration{hasMoved: err == nil, seconds: time.Since(begun).Seconds(), downtimeMS: new(float64(downtime.Milliseconds()))}, err
 }
 
 func (r *pair) migrateWith(ctx context.Context, tool string) error {
