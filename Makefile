@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -153,6 +153,11 @@ bench-drain: build ## migrate the VMs that common tools create, and time drains;
 
 bench-resources: deps build ## saturate a disk, an uplink and memory in the lab, with and without migrations; writes tests/bench/results/resources.md (ARGS='-only disk' for a part)
 	@$(GO) run ./tests/bench/resources -bin $(BIN) -doc tests/bench/results/resources.md $(ARGS)
+
+# Runs with ARGS='-out bin/storage.jsonl -only PARTS' add up until all is played.
+bench-storage: deps build deb ## stall, fill and flood real Ceph and NFS; writes tests/bench/results/storage.md (ARGS='-only outage' for a part)
+	@.ci/deps machines
+	@$(GO) run ./tests/bench/storage -bin $(BIN) -doc tests/bench/results/storage.md $(ARGS)
 
 bench-mesh: ## check the migration protocol in a model and in simulated clusters, and measure gossip (SEEDS=n)
 	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000}

@@ -1,0 +1,64 @@
+package ceph
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+const createOSDScript = `ceph osd create "$2" "$1"
+mkdir -p "osd$1" /run/ceph
+[ -z "$3" ] || truncate -s 2G "$3/osd$1.block"
+ceph-osd -i "$1" --mkfs --osd-uuid "$2"`
+
+func (c *Cluster) createOSD(ctx context.Context, id int) error {
+	if _, err := c.RunScript(ctx, c.options.OSDs[id], createOSDScript, strconv.Itoa(id), newUUID(), c.options.BlueStoreDir); err != nil {
+		return err
+	}
+	return c.StartOSD(ctx, id)
+}
+
+// StartOSD starts an OSD that was stopped. It does not wait until the OSD is up.
+func (c *Cluster) StartOSD(ctx context.Context, id int) error {
+	_, err := c.RunScript(ctx, c.options.OSDs[id], `ceph-osd -i "$1" --osd-fast-shutdown=false >"osd$1.out" 2>&1`, strconv.Itoa(id))
+	return err
+}
+
+// StopOSD shuts an OSD down, and waits until it has exited.
+func (c *Cluster) StopOSD(ctx context.Context, id int) error {
+	const script = `pid=$(cat "osd.$1.pid"); kill "$pid"; while [ -e "/proc/$pid/exe" ]; do sleep 0.1; done`
+	_, err := c.RunScript(ctx, c.options.OSDs[id], script, strconv.Itoa(id))
+	return err
+}
+
+// Stall suspends all OSDs, so that every request waits. The monitor goes on calling them up.
+func (c *Cluster) Stall() error { return c.signalAllOSDs(syscall.SIGSTOP) }
+
+// Resume ends a stall.
+func (c *Cluster) Resume() error { return c.signalAllOSDs(syscall.SIGCONT) }
+
+func (c *Cluster) signalAllOSDs(signal syscall.Signal) error {
+	var errs []error
+	for id := range c.options.OSDs {
+		errs = append(errs, c.SignalDaemon(fmt.Sprint("osd.", id), signal))
+	}
+	return errors.Join(errs...)
+}
+
+// SignalDaemon sends a signal to a daemon, such as osd.0 or mon.a.
+func (c *Cluster) SignalDaemon(name string, signal syscall.Signal) error {
+	text, err := os.ReadFile(filepath.Join(c.dir, name+".pid"))
+	if err != nil {
+		return fmt.Errorf("find %s: %w", name, err)
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return fmt.Errorf("find %s: %w", name, err)
+	}
+	return syscall.Kill(pid, signal)
+}
