@@ -99,7 +99,7 @@ func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []st
 		case !c.Saved && !isCompared:
 			err = d.checkPresent(ctx, c, h.VM)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, safety.ErrUnchecked) {
 			problems = append(problems, err.Error())
 		}
 	}

@@ -50,8 +50,8 @@ func TestOpenVSwitchBridgesAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := links.ReachOfBridge(name); r.Private != "" || r.Down != "" {
-		t.Errorf("its ports are not known, and it is judged: %+v", r)
+	if r := links.ReachOfBridge(name); r.Private == "" || r.Down != "" {
+		t.Errorf("want a working bridge without an uplink: %+v", r)
 	}
 	if list := listLinkNames(links); !slices.Contains(list, "bridge:"+name) || slices.Contains(list, "bridge:lo") {
 		t.Errorf("listed %q, want bridge:%s", list, name)

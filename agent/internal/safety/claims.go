@@ -10,7 +10,7 @@ import (
 
 // Kinds of claims. They are part of the peer protocol, and a host ignores those that it does not know.
 const (
-	KindNetwork = "link"       // Value names the network, and Detail says where it leads
+	KindNetwork = "link"       // Value names the network, Detail says where it leads, and Place is its MTU
 	kindVendor  = "cpu-vendor" // Value is the vendor of the source's CPU
 	kindFlags   = "cpu-flags"  // Value has the flags, separated by spaces
 	kindFile    = "host-file"  // Value names the file, and Place the setting

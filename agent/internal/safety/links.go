@@ -68,8 +68,7 @@ func (all Links) WithoutPorts(matches func(name string) bool) Links {
 	})
 }
 
-// openVSwitch is the type of that program's bridges. Only its daemon knows their ports, and they
-// work also while they are down.
+// openVSwitch is the type of that program's bridges and internal ports.
 const openVSwitch = "openvswitch"
 
 // LeadsOut reports whether an interface may lead to other machines.
@@ -79,68 +78,4 @@ func LeadsOut(l netlink.Link) bool {
 	// libvirt and Xen begin the address of a VM's port with fe. The tap of a VPN has another one.
 	ofVM := isVirtual && (len(a.HardwareAddr) > 0 && a.HardwareAddr[0] == 0xfe || strings.HasSuffix(a.Name, "-nic"))
 	return !ofVM && l.Type() != "dummy" && l.Type() != "macvtap" && a.RawFlags&unix.IFF_LOOPBACK == 0
-}
-
-// Reach says where a network leads on one host.
-type Reach struct {
-	// Private says why the network ends at this host; "" if it does not.
-	Private string
-	// Down says why it carries nothing now; "" if it does.
-	Down string
-	// Tags name the VLANs or VXLANs that it leads to. It is nil unless every uplink has one.
-	Tags []string
-}
-
-// ReachOfBridge looks at a bridge and its ports.
-func (all Links) ReachOfBridge(name string) Reach {
-	bridge := all.find(name)
-	switch {
-	case bridge == nil:
-		return Reach{Down: "there is no bridge " + name}
-	case bridge.Type() != "bridge":
-		return Reach{}
-	}
-	uplinks := slices.DeleteFunc(slices.Clone(all), func(l netlink.Link) bool {
-		return l.Attrs().MasterIndex != bridge.Attrs().Index || !LeadsOut(l)
-	})
-	r := reachOfUplinks(uplinks)
-	if len(uplinks) == 0 {
-		r = Reach{Private: "bridge " + name + " has no uplink"}
-	}
-	if bridge.Attrs().RawFlags&unix.IFF_UP == 0 {
-		r.Down = "bridge " + name + " is down"
-	}
-	return r
-}
-
-// ReachOfDevices looks at the interfaces on which a macvtap may be created.
-func (all Links) ReachOfDevices(names ...string) Reach {
-	uplinks := slices.DeleteFunc(slices.Clone(all), func(l netlink.Link) bool { return !slices.Contains(names, l.Attrs().Name) })
-	if len(uplinks) == 0 {
-		return Reach{Down: "there is no interface " + strings.Join(names, " or ")}
-	}
-	return reachOfUplinks(uplinks)
-}
-
-func reachOfUplinks(uplinks Links) (r Reach) {
-	var dead []string
-	for _, l := range uplinks {
-		if l.Attrs().RawFlags&unix.IFF_LOWER_UP == 0 {
-			dead = append(dead, l.Attrs().Name)
-		}
-		switch l := l.(type) {
-		case *netlink.Vlan:
-			r.Tags = append(r.Tags, fmt.Sprint("VLAN ", l.VlanId))
-		case *netlink.Vxlan:
-			r.Tags = append(r.Tags, fmt.Sprint("VXLAN ", l.VxlanId))
-		}
-	}
-	if len(dead) == len(uplinks) {
-		r.Down = "its uplink " + strings.Join(dead, ", ") + " is down or has no carrier"
-	}
-	if len(r.Tags) < len(uplinks) {
-		r.Tags = nil // a switch may put the others into any VLAN
-	}
-	slices.Sort(r.Tags)
-	return r
 }

@@ -2,6 +2,7 @@ package safety
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"headroom/agent/platform"
@@ -20,7 +21,7 @@ func ClaimNetwork(dom *platform.Domain, name string, reach Reach, lookupErr erro
 	case lookupErr != nil:
 		dom.Block(fmt.Sprintf("it is not known where its network %s leads: %v", name, lookupErr))
 	case reach.Private == "":
-		addClaim(dom, platform.Claim{Kind: KindNetwork, Value: name, Detail: strings.Join(reach.Tags, tagSeparator)})
+		addClaim(dom, platform.Claim{Kind: KindNetwork, Value: name, Place: strconv.Itoa(reach.MTU), Detail: strings.Join(reach.Tags, tagSeparator)})
 	case dom.Metadata.LeavesPrivateNetworks:
 		addClaim(dom, platform.Claim{Kind: KindNetwork, Value: name, Detail: privateLink})
 	default:
@@ -31,6 +32,7 @@ func ClaimNetwork(dom *platform.Domain, name string, reach Reach, lookupErr erro
 
 // CheckNetwork compares a claim with the result of looking up the network of that name on the destination.
 func CheckNetwork(claim platform.Claim, reach Reach, lookupErr error) error {
+	sourceMTU, _ := strconv.Atoi(claim.Place) // earlier releases send none
 	switch {
 	case lookupErr != nil:
 		return fmt.Errorf("it is not known where the network %.200s leads here: %w", claim.Value, lookupErr)
@@ -42,6 +44,11 @@ func CheckNetwork(claim platform.Claim, reach Reach, lookupErr error) error {
 	case claim.Detail != "" && isOtherNetwork(reach.Tags, strings.Split(claim.Detail, tagSeparator)):
 		return fmt.Errorf("the network %s is %s here, and %.200s at the VM's host: connect it as it is there",
 			claim.Value, strings.Join(reach.Tags, tagSeparator), claim.Detail)
+	case reach.MTU > 0 && reach.MTU < sourceMTU:
+		return fmt.Errorf("the network %s has MTU %d here, and %d at the VM's host, so large packets would be lost: "+
+			"set the same MTU on its bridges and uplinks", claim.Value, reach.MTU, sourceMTU)
+	case reach.Unchecked != "":
+		return fmt.Errorf("the path of the network %s is %w: %s", claim.Value, ErrUnchecked, reach.Unchecked)
 	}
 	return nil
 }

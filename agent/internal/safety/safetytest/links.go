@@ -26,7 +26,7 @@ func NewBridge(name string, index int, ports ...netlink.Link) safety.Links {
 
 // NewPort returns a working interface.
 func NewPort(name string) netlink.Link {
-	return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: name, RawFlags: working}}
+	return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: name, RawFlags: working, MTU: 1500, NetNsID: -1}}
 }
 
 // NewDummy returns an interface that leads nowhere.

@@ -57,6 +57,14 @@ func CheckGuests(t *testing.T, decide Decide) {
 		{"equal hosts", func(*Case) {}, ""},
 		{"untagged uplink", func(c *Case) { c.Destination.Links = NewBridge(Bridge, 1, NewPort("eno1")) }, ""},
 		{"other VLAN", func(c *Case) { c.Destination.Links = newVLANBridge(30) }, "VLAN 30 here, and VLAN 20"},
+		{"smaller MTU", func(c *Case) { c.Destination.Links[1].Attrs().MTU = 1400 }, "MTU 1400 here, and 1500"},
+		{"larger MTU", func(c *Case) { c.Destination.Links[1].Attrs().MTU = 9000 }, ""},
+		{"dead port below a VLAN", func(c *Case) {
+			dead := NewPort("eno2")
+			dead.Attrs().RawFlags = unix.IFF_UP
+			c.Destination.Links[1].Attrs().ParentIndex = 2
+			c.Destination.Links = append(c.Destination.Links, NewBridge("vmbr0", 2, dead)...)
+		}, "eno2 is down"},
 		{"no bridge", func(c *Case) { c.Destination.Links = nil }, "does not work here"},
 		{"bridge down", func(c *Case) { c.Destination.Links[0].Attrs().RawFlags = 0 }, "br0 is down"},
 		{"no carrier", func(c *Case) { c.Destination.Links[1].Attrs().RawFlags = unix.IFF_UP }, "no carrier"},
