@@ -42,8 +42,9 @@ type fakeManager struct {
 	// stoppedOn is the node that has a VM which does not run; empty: such a VM was removed.
 	stoppedOn string
 	// copy is what it tells of a copy, and cancels counts those that were cancelled.
-	copy    managed.Copy
-	cancels int
+	copy        managed.Copy
+	cancels     int
+	isPreparing bool
 	// guest is the one guest that does not migrate live.
 	guest   fakeGuest
 	storage fakeStorage
@@ -135,7 +136,7 @@ func (n *fakeManagerNode) FollowMigration(_ context.Context, o managed.Request) 
 	}
 	n.m.change(func() {
 		p.Leftover, p.Copy = n.m.leftovers[n.name], n.m.copy
-		p.WhyNoCancel = "it would hang"
+		p.WhyNoCancel, p.IsPreparing = "it would hang", n.m.isPreparing
 		if p.IsMoving = n.m.moving[o.Reference]; n.m.isAway {
 			err = errors.New("away")
 		}

@@ -86,6 +86,7 @@ func (a *Agent) addMigrationsAndCommands(host planner.Host, now migration.Snapsh
 	}
 	host.Outgoing = now.Outgoing
 	a.handovers.applyTo(&host)
+	releaseStalled(&host, now.Stalled)
 	host.VMs = markUnconfirmed(host.VMs, now.Unconfirmed, a.cluster.HostName)
 	host = a.view.Load().Planner.WithSwap(host)
 	host.VMs = a.returner.AddHomes(host.VMs)

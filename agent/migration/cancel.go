@@ -27,8 +27,22 @@ func (m *Manager) applyCancel(ctx context.Context, cancel negotiate.Cancel) erro
 	return m.stepSource(ctx, cancel.VM, cancel)
 }
 
-// abortGrace is how long libvirt may take for an orderly abort, which needs the destination's cooperation.
-const abortGrace = 1500 * time.Millisecond
+// An orderly abort needs the cooperation of the destination, its storage and both QEMUs. Without it, an abort
+// escalates after these times.
+const (
+	closeDataAfter = 1500 * time.Millisecond
+	// closeControlAfter ends libvirt's wait for a destination that hangs while it opens or closes a disk.
+	closeControlAfter = 3 * time.Second
+	// stalledAfter is when the migration is listed in Snapshot.Stalled.
+	stalledAfter = 4 * time.Second
+)
+
+// noteEnding records when an attempt was first aborted, or has failed.
+func (m *Manager) noteEnding(vm negotiate.VMID) {
+	if _, isNoted := m.endingSince[vm]; !isNoted {
+		m.endingSince[vm] = m.opts.Since()
+	}
+}
 
 // abortCopy ends the migration of a VM, if it is not too late.
 func (m *Manager) abortCopy(ctx context.Context, vm negotiate.VMID) {
@@ -45,7 +59,10 @@ func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Rout
 		return
 	}
 	if route.CloseData != nil {
-		time.AfterFunc(abortGrace, route.CloseData) // does nothing to a closed route
+		time.AfterFunc(closeDataAfter, route.CloseData) // does nothing to a closed route
+	}
+	if route.CloseControl != nil {
+		time.AfterFunc(closeControlAfter, route.CloseControl)
 	}
 	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
 		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)

@@ -83,6 +83,8 @@ type cluster struct {
 	routeErr error                              // of the next routes; guarded by mu
 	routes   int                                // open ones; guarded by mu
 
+	closeControl func() // of all routes
+
 	standby    bool          // all hosts have a definition of the VM
 	noProgress time.Duration // of managers that start from now on
 
@@ -151,7 +153,7 @@ func (b *cluster) start(h negotiate.HostID) {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.routes++
-			return Route{DestURI: "sim://" + string(e.To), Close: b.closeRoute}, b.routeErr
+			return Route{DestURI: "sim://" + string(e.To), Close: b.closeRoute, CloseControl: b.closeControl}, b.routeErr
 		},
 		Staging: b.drivers[h],
 		MigrateOffline: func(ctx context.Context, e negotiate.StartMigration) (hypervisor.MigrateResult, error) {

@@ -14,13 +14,14 @@ import (
 const progressInterval = time.Second
 
 // watchCopy submits the progress of a copy until end is called.
-func (m *Manager) watchCopy(ctx context.Context, vm negotiate.VMID) (end func()) {
+func (m *Manager) watchCopy(ctx context.Context, vm negotiate.VMID, route *Route) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		tick := time.NewTicker(progressInterval)
 		defer tick.Stop()
+		advancedAt := m.opts.Since()
 		for {
 			select {
 			case <-tick.C:
@@ -29,8 +30,14 @@ func (m *Manager) watchCopy(ctx context.Context, vm negotiate.VMID) (end func())
 			case <-m.stopped: // the migration goes on, and the next agent watches it
 				return
 			}
-			if p, err := m.opts.Hypervisor.Progress(ctx, string(vm)); err == nil && p.Active {
+			p, err := m.opts.Hypervisor.Progress(ctx, string(vm))
+			if err == nil && p.Active {
 				m.submit(task{vm: vm, progress: &p})
+			}
+			if cause := findWait(&p, err, route); cause != waitsForNothing && ctx.Err() == nil {
+				m.submit(task{vm: vm, overdue: &overdueCopy{cause: cause, waited: m.opts.Since() - advancedAt}})
+			} else {
+				advancedAt = m.opts.Since()
 			}
 		}
 	}()

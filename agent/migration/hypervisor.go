@@ -26,6 +26,7 @@ func (m *Manager) callHypervisor(ctx context.Context, vm negotiate.VMID, e negot
 	case negotiate.StartMigration:
 		m.startCopy(ctx, e)
 	case negotiate.AbortMigration:
+		m.noteEnding(e.VM)
 		m.runCall(ctx, func(ctx context.Context) { m.abortCopy(ctx, e.VM) })
 	case negotiate.QueryLocal:
 		m.runCall(ctx, func(ctx context.Context) { m.submit(m.queryLocal(ctx, e.VM, e.Query)) })
@@ -175,6 +176,9 @@ func (r *Route) finish(ctx context.Context, err error) error {
 // have waited for it.
 func (m *Manager) endCopy(ctx context.Context, vm negotiate.VMID, r hypervisor.MigrateResult) error {
 	m.trackResult(vm, r)
+	if m.sources[vm].Phase == negotiate.PhaseDeciding {
+		m.noteEnding(vm)
+	}
 	ack := m.copying[vm]
 	delete(m.copying, vm)
 	if ack == nil {
@@ -200,7 +204,7 @@ func (m *Manager) awaitsCopy(vm negotiate.VMID, ev negotiate.SourceEvent) bool {
 
 // copyVM calls libvirt and watches the copy.
 func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route Route) (hypervisor.MigrateResult, error) {
-	end := m.watchCopy(ctx, e.VM)
+	end := m.watchCopy(ctx, e.VM, &route)
 	defer end()
 	if route.HasSentMemory != nil {
 		m.memorySent.Store(e.VM, route.HasSentMemory)

@@ -122,6 +122,10 @@ type Route struct {
 	Cancel func()
 	// CloseData ends the connections for disks and memory, if it is not nil. libvirt's abort waits for them.
 	CloseData func()
+	// CloseControl ends all connections, if it is not nil. libvirt cannot abort a call to the destination.
+	CloseControl func()
+	// IsPrepared reports whether the destination's QEMU has accepted a connection, if it is not nil.
+	IsPrepared func() bool
 	// Close is called when libvirt has returned, if it is not nil. It returns why the route
 	// failed, which libvirt may not know.
 	Close func() error
@@ -149,12 +153,13 @@ type Manager struct {
 	timelines   map[negotiate.VMID]*timeline
 	waiting     map[timerKey]waitingSince
 	progress    map[negotiate.VMID]*copyProgress
+	endingSince map[negotiate.VMID]time.Duration          // see noteEnding
 	edited      map[negotiate.VMID]bool                   // the definition was changed during the copy
 	restoring   map[negotiate.VMID]bool                   // autostart is being switched on
 	admitted    map[negotiate.VMID]negotiate.PrepareCheck // by the tunnel, and not by the hook yet
 	copying     map[negotiate.VMID]*negotiate.Received    // see awaitsCopy; nil: nothing waits
 
-	snapshot atomic.Pointer[Snapshot]
+	snapshot atomic.Pointer[publishedSnapshot]
 }
 
 type timerKey struct {
@@ -172,7 +177,7 @@ const (
 )
 
 // task is one thing for the goroutine of Run to do. One of source, destination, event,
-// override, cancel, autostart, progress and access is set.
+// override, cancel, autostart, progress, overdue and access is set.
 type task struct {
 	vm          negotiate.VMID
 	source      negotiate.SourceEvent
@@ -182,6 +187,7 @@ type task struct {
 	cancel      *negotiate.Cancel
 	autostart   autostartTask
 	progress    *hypervisor.JobProgress
+	overdue     *overdueCopy
 	access      func()                    // uses the state that only Run may use
 	result      *hypervisor.MigrateResult // set with a MigrationDone
 	tunnel      bool                      // set with a PrepareCheck of the tunnel
@@ -200,12 +206,13 @@ func New(o Options) *Manager {
 		timers:      map[timerKey]*time.Timer{},
 		timelines:   map[negotiate.VMID]*timeline{},
 		progress:    map[negotiate.VMID]*copyProgress{},
+		endingSince: map[negotiate.VMID]time.Duration{},
 		edited:      map[negotiate.VMID]bool{},
 		restoring:   map[negotiate.VMID]bool{},
 		admitted:    map[negotiate.VMID]negotiate.PrepareCheck{},
 		copying:     map[negotiate.VMID]*negotiate.Received{},
 	}
-	m.snapshot.Store(&Snapshot{})
+	m.snapshot.Store(&publishedSnapshot{})
 	return m
 }
 

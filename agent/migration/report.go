@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -188,10 +189,19 @@ func (t *timeline) fillResult(r *Result, now time.Duration) {
 type Snapshot struct {
 	Leases   []negotiate.Lease // slots that are reserved, or taken by incoming VMs
 	Outgoing []negotiate.VMID  // VMs that this host moves away
+	// Stalled are those of Outgoing whose migration has failed or was aborted, and has not ended in time, as when QEMU
+	// waits for its storage. Other VMs need not wait for them. That decides nothing about where they run.
+	Stalled []negotiate.VMID
 	// Unconfirmed are VMs that stay here after a failed migration, by the host that has not
 	// confirmed yet that it dropped its copy.
 	Unconfirmed map[negotiate.VMID]negotiate.HostID
 	Open        []OpenMigration // all migrations that have not ended here
+}
+
+// publishedSnapshot is a Snapshot without what depends on the time at which it is read.
+type publishedSnapshot struct {
+	Snapshot
+	endingSince map[negotiate.VMID]time.Duration
 }
 
 // MovingVMs returns the UUIDs of the VMs that are leaving this host or coming to it.
@@ -209,7 +219,13 @@ func (s Snapshot) MovingVMs() []string {
 // Snapshot returns what is under way. It may be called from any goroutine.
 func (m *Manager) Snapshot() Snapshot {
 	now := m.opts.Since()
-	snap := *m.snapshot.Load()
+	published := m.snapshot.Load()
+	snap := published.Snapshot
+	for _, vm := range snap.Outgoing {
+		if since, isEnding := published.endingSince[vm]; isEnding && now-since >= stalledAfter {
+			snap.Stalled = append(snap.Stalled, vm)
+		}
+	}
 	snap.Open = slices.Clone(snap.Open)
 	for i := range snap.Open {
 		if o := &snap.Open[i]; o.Advice != "" {
@@ -230,5 +246,7 @@ func (m *Manager) publishSnapshot() {
 			snap.Outgoing = append(snap.Outgoing, vm)
 		}
 	}
-	m.snapshot.Store(&snap)
+	ending := maps.Clone(m.endingSince)
+	maps.DeleteFunc(ending, func(vm negotiate.VMID, _ time.Duration) bool { return m.sources[vm].Phase == negotiate.PhaseCommitting })
+	m.snapshot.Store(&publishedSnapshot{Snapshot: snap, endingSince: ending})
 }

@@ -22,6 +22,8 @@ func (m *Manager) handleTask(ctx context.Context, t task) error {
 		return nil
 	case t.progress != nil:
 		return m.checkProgress(ctx, t.vm, *t.progress)
+	case t.overdue != nil:
+		return m.checkDeadline(ctx, t.vm, *t.overdue)
 	case t.autostart != 0:
 		m.applyAutostart(ctx, t.vm, t.autostart)
 		return nil
@@ -218,6 +220,7 @@ func (m *Manager) performEffects(ctx context.Context, s side, vm negotiate.VMID,
 
 func (m *Manager) finishAttempt(ctx context.Context, e negotiate.Done) {
 	m.stopSourceTimers(e.VM)
+	delete(m.endingSince, e.VM)
 	m.notifyDone(e)
 	m.reportLostEdit(e)
 	switch record := m.sources[e.VM].Record; {

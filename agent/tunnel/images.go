@@ -35,6 +35,7 @@ func (s *Source) RequestImages(ctx context.Context, e negotiate.StartMigration) 
 		return nil, err
 	}
 	defer stream.Close()
+	defer context.AfterFunc(ctx, func() { _ = stream.Close() })() // the read gets the error
 	if err := stream.SetDeadline(time.Now().Add(imagesLimit)); err != nil {
 		return nil, err
 	}

@@ -52,6 +52,7 @@ type Route struct {
 	wg            sync.WaitGroup
 	sent          atomic.Uint64
 	hasSentMemory atomic.Bool
+	isPrepared    atomic.Bool
 	pacer         diskPacer
 
 	mu     sync.Mutex
@@ -167,6 +168,8 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 	ctx := r.dataCtx
 	if ask.Control {
 		ctx = r.ctx
+	} else {
+		r.isPrepared.Store(true)
 	}
 	// The local end comes first: closing a stream can wait for the other host.
 	defer context.AfterFunc(ctx, func() { _, _ = conn.Close(), stream.Close() })()
@@ -201,6 +204,9 @@ func (r *Route) BytesSent() uint64 { return r.sent.Load() }
 
 // HasSentMemory reports whether QEMU has begun to send the memory, which follows the disks.
 func (r *Route) HasSentMemory() bool { return r.hasSentMemory.Load() }
+
+// IsPrepared reports whether the destination's QEMU has accepted a connection for disks or memory.
+func (r *Route) IsPrepared() bool { return r.isPrepared.Load() }
 
 func (r *Route) noteError(err error) {
 	r.mu.Lock()

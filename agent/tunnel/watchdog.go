@@ -103,3 +103,6 @@ func (r *Route) abort(why error) {
 // CloseData ends the connections for disks and memory, which fails an incomplete copy and releases the guest's writes.
 // The control connection stays, so that libvirt can clean up or finish a complete copy.
 func (r *Route) CloseData() { r.stopData() }
+
+// CloseControl ends all connections, as after a failure of the destination.
+func (r *Route) CloseControl() { r.stop() }

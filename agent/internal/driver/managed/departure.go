@@ -80,6 +80,9 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 	vm, begun := ask.VM, time.Now()
 	var result migration.Result
 	for _, dep.Host = range hosts {
+		if !d.isDeparting(vm, dep) { // cancelled
+			return
+		}
 		lease := d.reserveAndCheck(ctx, dep.Host, dep.Request, ask)
 		if ctx.Err() != nil {
 			return
@@ -250,7 +253,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 	if isCancelled {
 		result.Outcome, reason = negotiate.OutcomeAborted, "cancelled by "+r.CancelledBy
 	}
-	r.Departure, r.CancelledBy = nil, ""
+	r.Departure, r.CancelledBy, r.IsCancelDeferred = nil, "", false
 	if result.Outcome == negotiate.OutcomeMoved {
 		r.SentAway = time.Now()
 		r.addMigration(d.agent.ID, r.Migrations, r.SentAway)

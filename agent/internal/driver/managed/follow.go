@@ -63,6 +63,7 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 			wasMoving = time.Now()
 		case place.IsMoving:
 			f.mayBegin, wasMoving = false, time.Now()
+			d.applyDeferredCancel(ctx, f, &place)
 			next = polled.Add(d.watchCopy(ctx, f, &place.Copy))
 		case f.mayBegin && isUntouched && time.Since(begun) < requestPatience:
 		case isDown && !f.hasTriedStart && d.findRestarter(request) != nil:

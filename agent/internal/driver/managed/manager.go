@@ -102,6 +102,8 @@ type Place struct {
 	IsBack bool
 	// WhyNoCancel says why Copy.CanCancel is false.
 	WhyNoCancel string
+	// IsPreparing says that it is only false because the copy has not begun.
+	IsPreparing bool
 	// IsEvacuation says that the source is in the manager's maintenance mode.
 	IsEvacuation bool
 	// IsAutomatic says that the manager has moved the VM without a request, and decides itself whether it returns.

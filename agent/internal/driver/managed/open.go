@@ -20,7 +20,9 @@ const closeAdvice = "the manager has not ended this migration, or does not answe
 type underWay struct {
 	leases   []negotiate.Lease
 	outgoing []planner.VMID
-	open     []openMigration
+	// cancelled are those of outgoing for which no other migration has to wait.
+	cancelled []planner.VMID
+	open      []openMigration
 }
 
 // openMigration lacks Waiting and Advice, which depend on when they are asked for.
@@ -32,7 +34,7 @@ type openMigration struct {
 // Snapshot returns what is under way. A move waits from the moment at which its copy should have ended.
 func (d *Driver) Snapshot() migration.Snapshot {
 	u := d.underWay.Load()
-	s := migration.Snapshot{Leases: u.leases, Outgoing: u.outgoing}
+	s := migration.Snapshot{Leases: u.leases, Outgoing: u.outgoing, Stalled: u.cancelled}
 	for _, m := range u.open {
 		if overdue := time.Since(m.began) - d.agent.Policy().MaxCopyTime; overdue > 0 {
 			m.Waiting, m.Advice = overdue, closeAdvice
@@ -49,6 +51,9 @@ func (d *Driver) publishSnapshot() {
 		r := d.records[vm]
 		if m := r.Departure; m != nil {
 			u.outgoing = append(u.outgoing, vm)
+			if r.CancelledBy != "" {
+				u.cancelled = append(u.cancelled, vm)
+			}
 			open := migration.OpenMigration{VM: vm, Role: migration.RoleSource, Peer: m.Host, Attempt: m.Attempt, State: string(m.State)}
 			u.open = append(u.open, openMigration{open, m.Request.At})
 		}

@@ -38,6 +38,8 @@ type record struct {
 
 	// CancelledBy is the operator who has cancelled the open Departure.
 	CancelledBy string `json:"cancelled_by,omitempty"`
+	// IsCancelDeferred says that its task is still to be stopped, as soon as that is safe.
+	IsCancelDeferred bool `json:"cancel_deferred,omitempty"`
 
 	Departure *departure `json:"departure,omitempty"` // nil: none is open
 	Arrival   *arrival   `json:"arrival,omitempty"`

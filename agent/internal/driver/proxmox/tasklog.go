@@ -135,6 +135,7 @@ func (m *Manager) addLog(ctx context.Context, o managed.Request, t *task, place 
 	place.Copy = l.describeCopy()
 	place.WhyNoCancel = m.explainNoCancel(o, &l, isCurrent)
 	place.Copy.CanCancel = place.WhyNoCancel == ""
+	place.IsPreparing = place.WhyNoCancel == whyNoCancelYet
 	if t.hasFailed() {
 		place.Failure = t.describeFailure(l.explainFailure(t, o.To))
 	}
@@ -152,7 +153,11 @@ func (l *taskLog) explainFailure(t *task, to string) string {
 	return cmp.Or(l.failure, t.Status)
 }
 
-const whyNoCancelHA = "HA runs this migration, and the token may not stop its task"
+const (
+	whyNoCancelHA = "HA runs this migration, and the token may not stop its task"
+	// A task that is stopped while the destination starts QEMU may be killed before it has removed that process.
+	whyNoCancelYet = "the task does not report a running copy yet"
+)
 
 // explainNoCancel returns why a task must not be stopped now, or "" if that is safe.
 func (m *Manager) explainNoCancel(o managed.Request, l *taskLog, isCurrent bool) string {
@@ -166,7 +171,7 @@ func (m *Manager) explainNoCancel(o managed.Request, l *taskLog, isCurrent bool)
 	case l.isOver:
 		return "the copy has already ended"
 	case !isCurrent || l.memory == 0 && l.allowed == 0:
-		return "the task does not report a running copy yet; try again in a few seconds"
+		return whyNoCancelYet
 	}
 	return ""
 }

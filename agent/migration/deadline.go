@@ -1,0 +1,66 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"headroom/agent/hypervisor"
+	"headroom/planner/negotiate"
+)
+
+// waitCause says why libvirt reports no figures for a migration.
+type waitCause uint8
+
+const (
+	waitsForNothing     waitCause = iota
+	waitsForDestination           // which starts QEMU and opens the disks
+	waitsForQEMU                  // of this host, whose monitor blocks while the switchover flushes the disks
+)
+
+// overdueCopy is a migration that checkProgress cannot judge, because it has no figures.
+type overdueCopy struct {
+	cause  waitCause
+	waited time.Duration
+}
+
+// preparationPerGiB is what a destination may need to allocate a VM's memory in advance.
+const preparationPerGiB = time.Second
+
+// findWait interprets the result of a call of Progress.
+func findWait(p *hypervisor.JobProgress, err error, route *Route) waitCause {
+	isPrepared := p.Total > 0 || route.IsPrepared != nil && route.IsPrepared()
+	switch {
+	case route.Tunnelled: // Xen never has figures, and its route has its own limit
+		return waitsForNothing
+	case err != nil && !errors.Is(err, hypervisor.ErrNoSuchDomain):
+		return waitsForQEMU
+	case p.Kind == hypervisor.JobMigrationOut && !isPrepared:
+		return waitsForDestination
+	}
+	return waitsForNothing
+}
+
+// checkDeadline aborts a migration that has waited for longer than Options.NoProgress.
+func (m *Manager) checkDeadline(ctx context.Context, vm negotiate.VMID, overdue overdueCopy) error {
+	s := m.sources[vm]
+	limit := m.opts.NoProgress
+	if overdue.cause == waitsForDestination {
+		limit += time.Duration(s.Need.MemoryMiB/1024) * preparationPerGiB
+	}
+	if m.opts.NoProgress <= 0 || overdue.waited < limit || s.Phase != negotiate.PhaseMigrating || s.Cancelled {
+		return nil
+	}
+	why := overdue.describe()
+	m.raiseAlarm(RoleSource, s.Record.To, negotiate.Alarm{VM: vm, Text: why, Until: negotiate.UntilMigrated})
+	return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: why})
+}
+
+func (o overdueCopy) describe() string {
+	waited := o.waited.Round(time.Second)
+	if o.cause == waitsForDestination {
+		return fmt.Sprintf("the destination has not started QEMU within %s, and the migration is aborted. Check that it reaches the VM's storage", waited)
+	}
+	return fmt.Sprintf("QEMU or libvirt has not answered for %s, and the migration is aborted. Check the VM's storage", waited)
+}

@@ -1,0 +1,94 @@
+package migration
+
+import (
+	"context"
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	"headroom/agent/hypervisor"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/planner/negotiate"
+)
+
+// hangingDriver ignores an abort. Its migration fails when released is closed.
+type hangingDriver struct {
+	*simulated.Driver
+	released    chan struct{}
+	progressErr error
+}
+
+func (d hangingDriver) Migrate(context.Context, hypervisor.MigrateRequest) (hypervisor.MigrateResult, error) {
+	<-d.released
+	return hypervisor.MigrateResult{}, io.EOF
+}
+
+func (d hangingDriver) Progress(ctx context.Context, id string) (hypervisor.JobProgress, error) {
+	select {
+	case <-d.released:
+		return d.Driver.Progress(ctx, id)
+	default:
+		return hypervisor.JobProgress{Active: true, Kind: hypervisor.JobMigrationOut}, d.progressErr
+	}
+}
+
+// startHanging starts a migration that hangs. One that waits for its destination ends with the control connection.
+func (b *cluster) startHanging(cause waitCause) (release func()) {
+	driver := hangingDriver{Driver: b.drivers["a"], released: make(chan struct{})}
+	release = sync.OnceFunc(func() { close(driver.released) })
+	if cause == waitsForDestination {
+		b.closeControl = release
+	} else {
+		driver.progressErr = hypervisor.ErrTimeout
+	}
+	b.kill("a")
+	b.wrap = func(*simulated.Driver) Hypervisor { return driver }
+	b.start("a")
+	if err := b.move("a", "b"); err != nil {
+		b.t.Fatal(err)
+	}
+	return release
+}
+
+func TestHangingPreparationIsCancelled(t *testing.T) {
+	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+		b.noProgress = 0
+		b.startHanging(waitsForDestination)
+		time.Sleep(10 * time.Second)
+		if err := b.nodes["a"].manager.Cancel(b.t.Context(), vmID, "root"); err != nil {
+			b.t.Fatal(err)
+		}
+		b.settle(5 * time.Second)
+		b.wantRunner("a")
+	})
+}
+
+func TestHangingPreparationHasADeadline(t *testing.T) {
+	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+		b.startHanging(waitsForDestination)
+		b.settle(b.noProgress + 5*time.Second)
+		if !b.hasAlarm("has not started QEMU within 5s") {
+			t.Errorf("no reason among %+v", b.updates)
+		}
+		b.wantRunner("a")
+	})
+}
+
+func TestHangingQEMUStallsWithoutADecision(t *testing.T) {
+	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+		release := b.startHanging(waitsForQEMU)
+		source := b.nodes["a"].manager
+		time.Sleep(b.noProgress)
+		if now := source.Snapshot(); len(now.Stalled) > 0 {
+			t.Errorf("stalled before its abort: %+v", now)
+		}
+		time.Sleep(5 * time.Second)
+		if now := source.Snapshot(); len(now.Stalled) != 1 || len(now.Outgoing) != 1 || !b.hasAlarm("has not answered") {
+			t.Errorf("want an open, stalled migration with an alarm, got %+v", now)
+		}
+		release()
+		b.settle(5 * time.Second)
+		b.wantRunner("a")
+	})
+}
