@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/types"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,9 @@ import (
 // optional marks a field that may be left out. It may become one that is always there, but not the
 // other way round.
 const optional = "?"
+
+// listedField matches one "name:type" of a line. A name may contain spaces.
+var listedField = regexp.MustCompile(`\S[^:]*:\S+`)
 
 // TestJSONFields holds the name and the type of each JSON field of the exported types: the answers
 // of the socket and of --json, the messages between agents, and what is stored. Units are part of
@@ -64,11 +68,12 @@ func TestJSONOfPrivateTypes(t *testing.T) {
 		}
 	}
 	promised.CheckEach(t, "json-private.txt", private, func(line string) bool {
-		words := strings.Fields(line)
+		top, list, _ := strings.Cut(line, " ")
+		wanted := listedField.FindAllString(list, -1)
 		hasAll := func(fields []string) bool {
-			return !slices.ContainsFunc(words[1:], func(want string) bool { return !hasField(fields, want) })
+			return !slices.ContainsFunc(wanted, func(want string) bool { return !hasField(fields, want) })
 		}
-		return slices.ContainsFunc(structs[words[0]], hasAll)
+		return slices.ContainsFunc(structs[top], hasAll)
 	})
 }
 

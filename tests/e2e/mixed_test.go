@@ -19,7 +19,7 @@ const maintainAll = `maintain --no-reboot --force --timeout 2m \
 // One of both computes the plan and supplies the client. The empty host runs the other program.
 func TestMixedReleasesApplyAPlanAndMaintainHosts(t *testing.T) {
 	require.Asked(t, require.History)
-	release := buildRelease(t, "120bf4de")
+	release := buildRelease(t, "dcd2cc5a")
 	for planning, name := range []string{"the release plans", "the current program plans"} {
 		t.Run(name, func(t *testing.T) {
 			c := requireLab(t)

@@ -19,6 +19,7 @@ func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
 	releases := map[string]string{
 		"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT", "635c42b7": "WITHOUT", "120bf4de": "WITHOUT",
+		"dcd2cc5a": "WITHOUT",
 	}
 	for commit, capacity := range releases {
 		t.Run(commit, func(t *testing.T) { playBesideRelease(t, commit, capacity) })

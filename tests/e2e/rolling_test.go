@@ -85,7 +85,7 @@ func TestRollingMaintenanceAccountsForVMs(t *testing.T) {
 
 func TestRollingMaintenanceWorksWithEarlierReleases(t *testing.T) {
 	require.Asked(t, require.History)
-	release, c := buildRelease(t, "120bf4de"), requireLab(t)
+	release, c := buildRelease(t, "dcd2cc5a"), requireLab(t)
 	current := c.Nodes[0].Program
 	for _, n := range c.Nodes {
 		useProgram(t, n, release)
