@@ -4,6 +4,7 @@
 # run it. Everything comes from this machine's Debian mirror. If RELEASE ends in -xen, the
 # machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt, and
 # with -incus7 that is the one of the backports. With -selinux it has SELinux instead of AppArmor.
+# Plain trixie also has NFS, thin LVM and Open vSwitch, whose services a test has to start.
 set -euo pipefail
 release=$1
 suite=${release%-*}
@@ -41,12 +42,14 @@ packages+=,linux-image-amd64,apparmor,apparmor-utils,man-db,bash-completion
 packages+=,dnsmasq-base
 libvirt=libvirt-daemon-system,libvirt-clients
 incus=ovmf,qemu-utils,qemu-system-modules-spice,curl,jq
+stacks=nfs-kernel-server,nftables,lvm2,thin-provisioning-tools,libvirt-daemon-driver-storage-logical,openvswitch-switch
 case $release in
   *-xen) packages+=,$libvirt,xen-system-amd64,libvirt-daemon-driver-xen ;;
   # Without the modules for SPICE, which incus does not depend on, no VM starts.
   *-incus) packages+=,incus,$incus ;;
   *-incus7) packages+=,incus/$suite-backports,incus-base/$suite-backports,incus-client/$suite-backports,$incus ;;
   *-selinux) packages+=,$libvirt,qemu-system-x86,qemu-utils,selinux-policy-default,policycoreutils,auditd ;;
+  trixie) packages+=,$libvirt,qemu-system-x86,qemu-utils,$stacks ;;
   *) packages+=,$libvirt,qemu-system-x86,qemu-utils ;;
 esac
 
@@ -86,6 +89,10 @@ chroot "$root" systemctl -q mask systemd-networkd-wait-online.service apt-daily.
   apt-daily-upgrade.timer e2scrub_reap.service e2scrub_all.timer dpkg-db-backup.timer \
   man-db.timer libvirt-guests.service
 
+if [ "$release" = trixie ]; then
+  chroot "$root" systemctl -q disable nfs-server.service nfs-client.target nfs-blkmap.service fsidd.service \
+    rpcbind.service rpcbind.socket lvm2-monitor.service openvswitch-switch.service
+fi
 if [[ $release == *-xen ]]; then
   mkdir -p "$root/var/log/xen/console" # for what guests say
   printf 'XENCONSOLED_ARGS=--log=guest\n' >>"$root/etc/default/xen"

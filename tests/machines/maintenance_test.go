@@ -117,9 +117,6 @@ func checkDrainAndReturn(t *testing.T, home, other *machines.Machine) {
 
 func createVMsWithLocalDisks(t *testing.T, g *machines.Group) {
 	t.Helper()
-	if err := g.AddPackages(t.Context(), "lvm2", "libvirt-daemon-driver-storage-logical"); err != nil {
-		t.Fatal(err)
-	}
 	home, other := g.Machine(1), g.Machine(2)
 	for _, m := range g.Machines() {
 		run(t, m, prepareStorage)
