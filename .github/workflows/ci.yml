@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, test, machines]
+        part: [lint, test, machines, fresh]
     steps:
       - uses: actions/checkout@v4
         with:

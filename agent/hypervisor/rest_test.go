@@ -1,6 +1,10 @@
 package hypervisor
 
-import "testing"
+import (
+	"testing"
+
+	"headroom/tests/require"
+)
 
 // unstartedVM is a VM whose memory came in.
 type unstartedVM struct {
@@ -14,6 +18,8 @@ func (u *unstartedVM) FindRest(string) (func() error, error) {
 
 // TestDestroyRest keeps a VM that libvirt knows.
 func TestDestroyRest(t *testing.T) {
+	_, err := LibraryVersion()
+	require.Available(t, require.Libvirt, err)
 	const running = "6695eb01-f6a4-8304-79aa-97f2502e193f" // of libvirt's driver for tests
 	for id, want := range map[string]int{running: 0, "00000000-0000-4000-8000-000000000009": 1} {
 		u := &unstartedVM{}

@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/platform"
+	"headroom/tests/require"
 )
 
 // hangingCall returns a call that ends when release is closed.
@@ -139,6 +140,8 @@ func TestErrorsAreTyped(t *testing.T) {
 
 // TestRestartedDaemonIsAskedAgain: the connection that had used it fails for ever.
 func TestRestartedDaemonIsAskedAgain(t *testing.T) {
+	_, err := libvirt.GetVersion()
+	require.Available(t, require.Libvirt, err)
 	pool := NewPool(1, func() (*libvirt.Connect, error) { return libvirt.NewConnect("test:///default") })
 	var stale *libvirt.Connect
 	list := RetryConnected(pool, func(c *libvirt.Connect) ([]string, error) {
