@@ -34,6 +34,7 @@ import (
 	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/power"
+	"headroom/agent/internal/safety"
 	"headroom/agent/internal/storagespace"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/thishost/admission"
@@ -364,7 +365,10 @@ func (a *Agent) clusterOptions() peers.Options {
 		},
 		CompareDisks:    func(ctx context.Context, need planner.Need) []string { return a.driver.CompareDisks(ctx, need) },
 		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
-		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
+		CheckAccess: func(ctx context.Context, need planner.Need, depth safety.Depth) safety.Verdict {
+			return a.driver.CheckAccess(ctx, need, depth)
+		},
+		Processor: a.processor, HasProcessorOf: a.hasProcessorOf,
 		AddVoterState:  a.addVoterState,
 		Hosts:          a.hosts,
 		ReceiveMessage: a.receiveMessage,

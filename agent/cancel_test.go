@@ -70,3 +70,27 @@ func TestCancelledContainerIsStartedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestCancellationWaitsForTheManagersCopy(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+		m.change(func() { m.isPreparing, m.fails = true, true })
+		f.startMigration(0, "h1")
+		f.runFor(2 * time.Second)
+		if _, err := f.hosts[0].CancelMigration(f.t.Context(), "web", "ann"); err != nil {
+			t.Fatal(err)
+		}
+		f.runFor(2 * time.Second)
+		if host := f.hosts[0].agent.currentView().Host; len(host.Outgoing) > 0 || host.VMs[0].Busy == "" {
+			t.Errorf("want a free host with a busy VM, got %v and %q", host.Outgoing, host.VMs[0].Busy)
+		}
+		m.change(func() {
+			if m.cancels > 0 {
+				t.Error("the task was stopped before that was safe")
+			}
+			m.isPreparing, m.copy.CanCancel = false, true
+		})
+		if end := f.awaitEnd(); !end.Cancelled || m.cancels != 1 {
+			t.Errorf("stopped %d tasks: %+v", m.cancels, end)
+		}
+	})
+}

@@ -22,6 +22,10 @@ type Offer struct {
 	TakesFiles bool `json:"takes_files,omitempty"`
 	// TakesResize means the same for a VM that is larger from its next start on.
 	TakesResize bool `json:"takes_resize,omitempty"`
+	// ChecksAccess means that the agent checks network disks. Unchecked says what it could not check of the VM's
+	// storage and networks.
+	ChecksAccess bool     `json:"checks_access,omitempty"`
+	Unchecked    []string `json:"unchecked,omitempty"`
 	// KnownAttempt is the last attempt to migrate the VM to this host. The next one must exceed it.
 	KnownAttempt Attempt `json:"known_attempt,omitempty"`
 	// At is a time by the destination's clock. It is for records only.

@@ -93,6 +93,8 @@ type MigrateReply struct {
 	// Bytes are sent, of memory and disks, and the copy takes CopyS. Both are predicted.
 	Bytes uint64   `json:"predicted_bytes"`
 	CopyS *float64 `json:"predicted_copy_s"`
+	// Unchecked says what the destination could not check of the VM's storage and networks.
+	Unchecked string `json:"unchecked,omitempty"`
 }
 
 // Destinations says where a VM could go now. Obstacles keep it on its host.
@@ -111,6 +113,8 @@ type Destination struct {
 	Host      string     `json:"host"`
 	Accepts   bool       `json:"accepts"`
 	Obstacles []Obstacle `json:"obstacles"`
+	// Unchecked says what the host could not check of the VM's storage and networks.
+	Unchecked []string `json:"unchecked,omitempty"`
 }
 
 // Obstacle is a reason why a VM cannot move, and what to do about it.

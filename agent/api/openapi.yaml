@@ -2383,6 +2383,11 @@ components:
           items:
             $ref: '#/components/schemas/Obstacle'
           type: array
+        unchecked:
+          description: unchecked says what the host could not check of the VM's storage and networks.
+          items:
+            type: string
+          type: array
       required:
       - host
       - accepts
@@ -3842,6 +3847,9 @@ components:
         predicted_copy_s:
           nullable: true
           type: number
+        unchecked:
+          description: unchecked says what the destination could not check of the VM's storage and networks.
+          type: string
       required:
       - vm
       - attempt

@@ -13,6 +13,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/definition"
+	"headroom/agent/hypervisor/internal/netdisk"
 	"headroom/agent/platform"
 )
 
@@ -26,6 +27,8 @@ type definitions struct {
 	claims  []Claim
 	saved   *Domain // nil if none is sent
 	states  []savedState
+
+	networkDisks []netdisk.Disk
 }
 
 // inspectDefinitions checks the definitions of a VM as libvirt would send them. saved may be "".
@@ -153,6 +156,7 @@ func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (
 	if entry.definitions, err = inspectDefinitions(live, saved, !d.o.Direct); err != nil {
 		entry.blocker = err.Error()
 	}
+	entry.networkDisks = listNetworkDisks(live, saved)
 	if err := d.inspectSnapshots(x, dom.Name, &entry.definitions); err != nil {
 		return definitions{}, err
 	}

@@ -41,7 +41,7 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain, all *definitio
 		l := &layers[i]
 		if l.Source != "" && l.Identity == "" {
 			if err := d.identifyLayer(ctx, dom, all, l); err != nil {
-				dom.Block(explainLayer(dom, all, l, err))
+				blockForDisk(dom, explainLayer(dom, all, l, err), err)
 			}
 		}
 		if l.File == nil {
@@ -56,6 +56,15 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain, all *definitio
 	}
 	if d.sendsFiles() && (len(all.states) > 0 || slices.ContainsFunc(dom.Disks, needsTransfer)) {
 		addClaim(&dom.Hardware, platform.ClaimTransfer, "", "")
+	}
+}
+
+// blockForDisk blocks the migration of a VM. Storage that hangs does not tie it to this host.
+func blockForDisk(dom *Domain, why string, cause error) {
+	if errors.Is(cause, errStorageHangs) {
+		dom.BlockMigration(why)
+	} else {
+		dom.Block(why)
 	}
 }
 
@@ -159,7 +168,7 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 	var out []string
 	for i := range disks {
 		disk := &disks[i]
-		if disk.Source == "" || strings.HasPrefix(disk.Identity, platform.NetworkIdentity) {
+		if disk.Source == "" || strings.HasPrefix(disk.Identity, platform.NetworkIdentity) { // see CheckAccess
 			continue
 		}
 		id, err := d.identifyDisk(ctx, disk)

@@ -76,6 +76,7 @@ func (d *Libvirt) describeListed(ctx context.Context, x domainRef) *Domain {
 	switch {
 	case err != nil:
 		dom = d.seen.recall(x, &d.pids)
+		dom.CanFailOver = dom.CanFailOver || dom.Migratable
 		dom.Migratable, dom.MigrationBlocker = false, "libvirt cannot describe it: "+err.Error()
 	case !ok:
 		return nil
@@ -195,6 +196,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 		d.addHostClaims(ctx, &dom)
 		d.addLinkClaims(ctx, &dom, maxAge)
 		d.addImageClaims(ctx, &dom)
+		d.addNetworkDiskClaims(ctx, &dom, &found.definitions, depth)
 	}
 	if dom.State.Live() {
 		d.checkDiskLocks(ctx, &dom)
@@ -264,11 +266,11 @@ func readControl(dom *Domain, x *libvirt.Domain) (ok bool, err error) {
 	case err != nil:
 		return false, err
 	case control.State == libvirt.DOMAIN_CONTROL_ERROR:
-		dom.Block("QEMU's monitor does not answer")
+		dom.BlockMigration("QEMU's monitor does not answer")
 		return false, nil
 	case control.State != libvirt.DOMAIN_CONTROL_OK:
 		if since := time.Duration(control.StateTime) * time.Millisecond; since > maxMonitorTime {
-			dom.Block(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
+			dom.BlockMigration(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
 		}
 		setJob(dom, JobMonitorCommand)
 		dom.Incoming = dom.State == Paused && (dom.Reason == ReasonMigration || dom.Reason == reasonStarting)

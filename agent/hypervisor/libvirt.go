@@ -10,6 +10,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/netdisk"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/support/blockdev"
@@ -75,6 +76,7 @@ type Libvirt struct {
 	finder                            storage.Finder
 	locator                           blockdev.Locator
 	definitions                       definitionCache
+	networkDisks                      *netdisk.Checker
 	reaches                           reachCache
 	qemuConf                          qemu.ConfCache
 	files                             imagefile.Cache
@@ -116,6 +118,7 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	keepCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	d := &Libvirt{o: o, dialect: dialectOf(o.URI), stop: stop, events: NewEventQueue(time.Now), unlisted: map[string]bool{}}
 	d.finder = storage.NewFinder(o.SharedPaths)
+	d.networkDisks = netdisk.NewChecker(d.identifyRBDImage)
 	d.pids = qemu.Processes{RunDir: o.RunDir, ProcDir: o.ProcDir}
 	fresh := func() (*libvirt.Connect, error) { return dial(o.URI) }
 	d.listPool, d.domainPool = calls.NewPool(maxListCalls, fresh), calls.NewPool(maxDomainCalls, fresh)

@@ -47,7 +47,7 @@ func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 			return inode, nil
 		})
 		if err != nil {
-			dom.Block(fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err))
+			blockForDisk(dom, fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err), err)
 		} else if inode != "" {
 			addClaim(&dom.Hardware, kind, path, inode)
 		}

@@ -32,7 +32,9 @@ const preparationPerGiB = time.Second
 func findWait(p *hypervisor.JobProgress, err error, route *Route) waitCause {
 	isPrepared := p.Total > 0 || route.IsPrepared != nil && route.IsPrepared()
 	switch {
-	case route.Tunnelled: // Xen never has figures, and its route has its own limit
+	case route.Tunnelled && route.IsPrepared != nil && !isPrepared:
+		return waitsForDestination
+	case route.Tunnelled: // Xen never has figures, and its route limits each write
 		return waitsForNothing
 	case err != nil && !errors.Is(err, hypervisor.ErrNoSuchDomain):
 		return waitsForQEMU
@@ -60,7 +62,7 @@ func (m *Manager) checkDeadline(ctx context.Context, vm negotiate.VMID, overdue 
 func (o overdueCopy) describe() string {
 	waited := o.waited.Round(time.Second)
 	if o.cause == waitsForDestination {
-		return fmt.Sprintf("the destination has not started QEMU within %s, and the migration is aborted. Check that it reaches the VM's storage", waited)
+		return fmt.Sprintf("the destination has not prepared the VM within %s, and the migration is aborted. Check that it reaches the VM's storage", waited)
 	}
 	return fmt.Sprintf("QEMU or libvirt has not answered for %s, and the migration is aborted. Check the VM's storage", waited)
 }

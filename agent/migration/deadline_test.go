@@ -68,7 +68,7 @@ func TestHangingPreparationHasADeadline(t *testing.T) {
 	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
 		b.startHanging(waitsForDestination)
 		b.settle(b.noProgress + 5*time.Second)
-		if !b.hasAlarm("has not started QEMU within 5s") {
+		if !b.hasAlarm("has not prepared the VM within 5s") {
 			t.Errorf("no reason among %+v", b.updates)
 		}
 		b.wantRunner("a")

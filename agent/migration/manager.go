@@ -124,7 +124,7 @@ type Route struct {
 	CloseData func()
 	// CloseControl ends all connections, if it is not nil. libvirt cannot abort a call to the destination.
 	CloseControl func()
-	// IsPrepared reports whether the destination's QEMU has accepted a connection, if it is not nil.
+	// IsPrepared reports whether the destination has begun to take disks or memory, if it is not nil.
 	IsPrepared func() bool
 	// Close is called when libvirt has returned, if it is not nil. It returns why the route
 	// failed, which libvirt may not know.

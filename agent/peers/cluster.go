@@ -15,6 +15,7 @@ import (
 	"headroom/agent/events"
 	"headroom/agent/history"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/safety"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/agent/vms"
@@ -64,6 +65,8 @@ type Options struct {
 	CompareDisks func(ctx context.Context, need planner.Need) []string
 	// CompareHardware returns what the VM of a need would lack on this host.
 	CompareHardware func(ctx context.Context, need planner.Need) []string
+	// CheckAccess checks that this host reaches the VM's network storage. It may be nil.
+	CheckAccess func(ctx context.Context, need planner.Need, depth safety.Depth) safety.Verdict
 	// Processor returns what this host's processor is, whatever libvirt calls it, and HasProcessorOf
 	// whether a VM needs that one. Both may be nil.
 	Processor      func() string

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"
@@ -53,6 +54,9 @@ func readOffer(reply hosts.Reply[planner.Offer], need *planner.Need) planner.Off
 	} else if !o.TakesResize && hasClaim(need, platform.ClaimResize) {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no VM with a pending resize: upgrade headroom there"}}
 	}
+	if reply.Missing == nil {
+		o.Unchecked = safety.ReadUnchecked(need, o.ChecksAccess, o.Unchecked)
+	}
 	o.Host, o.Age, o.Profile = reply.Host.ID, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
 	return o
 }
@@ -78,11 +82,13 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	if c.entersZone(&need) {
 		c.claims.add(need)
 	}
-	host, speed := c.inspectNeed(ctx, &need), need.CoreSpeed
+	host, unchecked := c.inspectNeed(ctx, &need, safety.DepthExact)
+	speed := need.CoreSpeed
 	need = need.OnCoresOf(host.CoreSpeed)
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
 	o.TakesFiles = true
 	o.TakesResize = true
+	o.ChecksAccess, o.Unchecked = true, unchecked
 	if c.findAttempt != nil {
 		o.KnownAttempt = c.findAttempt(ctx, need.VM)
 	}
@@ -99,29 +105,51 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 }
 
 // inspectNeed notes in a need what only this host can find out about it. It returns the host as it is afterwards.
-func (c *Cluster) inspectNeed(ctx context.Context, need *planner.Need) planner.Host {
+func (c *Cluster) inspectNeed(ctx context.Context, need *planner.Need, depth safety.Depth) (host planner.Host, unchecked []string) {
 	var inZone []planner.Refusal
 	var wg sync.WaitGroup
 	if c.entersZone(need) {
 		wg.Go(func() { inZone = c.checkZone(ctx, need) })
 	}
+	var access safety.Verdict
+	wg.Go(func() { access = c.checkAccess(ctx, *need, depth) })
 	disks, hardware, timedOut := c.compareVM(ctx, *need)
 	wg.Wait()
+	disks = append(disks, access.Problems...)
+	timedOut = timedOut || access.IsTransient
 	need.DiskProblems, need.HardwareProblems, need.CompareTimedOut, need.ZoneRefusals = disks, hardware, timedOut, inZone
-	host := c.opts.Host()
+	host = c.opts.Host()
 	if c.opts.HasProcessorOf != nil && c.opts.HasProcessorOf(need) {
 		need.CPUModel = host.CPUModel // another version of libvirt may have another name for it
 	}
-	return host
+	return host, access.Warnings
+}
+
+// accessTimeout allows for a login to the storage, and leaves time for the answer.
+const accessTimeout = callTimeout * 3 / 4
+
+func (c *Cluster) checkAccess(ctx context.Context, need planner.Need, depth safety.Depth) safety.Verdict {
+	if c.opts.CheckAccess == nil {
+		return safety.Verdict{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
+	defer cancel()
+	return c.opts.CheckAccess(ctx, need, depth)
 }
 
 // CompareNeed returns those refusals of a probe that depend neither on this host's room, nor on its own VMs, nor on the
 // moment. Unlike a probe it leaves no trace, so any host may ask about any VM.
 func (c *Cluster) CompareNeed(ctx context.Context, need planner.Need) []planner.Refusal {
-	host := c.inspectNeed(ctx, &need)
+	refusals, _ := c.SurveyNeed(ctx, need)
+	return refusals
+}
+
+// SurveyNeed is CompareNeed, and also returns what this host could not check.
+func (c *Cluster) SurveyNeed(ctx context.Context, need planner.Need) (refusals []planner.Refusal, unchecked []string) {
+	host, unchecked := c.inspectNeed(ctx, &need, safety.DepthSurvey)
 	host.VMs, host.Leases, host.Incoming, host.Held = nil, nil, nil, nil
 	need.Operator = true
-	return slices.DeleteFunc(host.Refusals(&need, c.opts.Policy()), func(r planner.Refusal) bool { return r.Kind == planner.RefuseConcurrency })
+	return slices.DeleteFunc(host.Refusals(&need, c.opts.Policy()), func(r planner.Refusal) bool { return r.Kind == planner.RefuseConcurrency }), unchecked
 }
 
 // compareVM compares the VM's disks and its hardware with those of this host. It leaves time

@@ -169,7 +169,16 @@ func (s *Source) startMigration(ctx context.Context, vm planner.VM, accepted []p
 	m, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
 	forecast := planner.PredictCopy(vm, s.opts.View().Host.Learned, accepted[0], s.opts.Policy())
 	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]), Method: string(vm.Method),
-		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime)}, nil
+		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime), Unchecked: joinUnchecked(offers, accepted[0])}, nil
+}
+
+func joinUnchecked(offers []planner.Offer, host planner.HostID) string {
+	for i := range offers {
+		if offers[i].Host == host {
+			return strings.Join(offers[i].Unchecked, "; ")
+		}
+	}
+	return ""
 }
 
 // findDestinations returns the host of the given name or ID, or all live peers if to

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/tunnel/libvirtrpc"
@@ -29,6 +30,8 @@ type fakeServer struct {
 	client *net.UnixConn // libvirt
 	// finishing says that libvirt has sent all memory and made its last call.
 	finishing bool
+	// hasStreamed says that it has begun to send memory.
+	hasStreamed atomic.Bool
 
 	mu      sync.Mutex
 	stream  mesh.Stream                   // the other host; nil when it is gone; guarded by mu
@@ -109,6 +112,9 @@ func (f *fakeServer) copyCalls() error {
 			return err
 		}
 		buffer = m.Raw
+		if m.Kind == libvirtrpc.KindStream {
+			f.hasStreamed.Store(true)
+		}
 		f.finishing = f.finishing || m.Kind == libvirtrpc.KindCall && m.Procedure == libvirtrpc.ProcFinish
 		if err := f.forward(m); err != nil {
 			return err

@@ -205,8 +205,12 @@ func (r *Route) BytesSent() uint64 { return r.sent.Load() }
 // HasSentMemory reports whether QEMU has begun to send the memory, which follows the disks.
 func (r *Route) HasSentMemory() bool { return r.hasSentMemory.Load() }
 
-// IsPrepared reports whether the destination's QEMU has accepted a connection for disks or memory.
-func (r *Route) IsPrepared() bool { return r.isPrepared.Load() }
+// IsPrepared reports whether the destination has begun to take disks or memory.
+func (r *Route) IsPrepared() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.isPrepared.Load() || r.server != nil && r.server.hasStreamed.Load()
+}
 
 func (r *Route) noteError(err error) {
 	r.mu.Lock()

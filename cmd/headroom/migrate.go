@@ -99,6 +99,9 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if r.Unchecked != "" {
+		cli.WriteRow(c.errOut, fmt.Sprintf("warning: on %s, %s", r.To, r.Unchecked))
+	}
 	if !c.wait {
 		return c.printResult(r, func(w *tabwriter.Writer) { c.writeStarted(w, args[0], r) })
 	}

@@ -18,7 +18,7 @@ var groupImports = map[string][]string{
 	"thishost":     {"cluster", "resource"},
 	"health":       {"cluster", "storagespace"},
 	"analysis":     {"cluster", "resource", "thishost", "driver"},
-	"capacity":     {"cluster", "thishost", "storagespace"},
+	"capacity":     {"safety", "cluster", "thishost", "storagespace"},
 	"advice":       {"cluster", "thishost", "capacity"},
 	"maintenance":  {"cluster", "thishost", "capacity", "driver"},
 	"power":        {"cluster", "capacity", "maintenance"},

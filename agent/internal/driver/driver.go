@@ -14,6 +14,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/host"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/safety"
 	"headroom/agent/migration"
 	"headroom/agent/peers"
 	"headroom/agent/platform"
@@ -37,6 +38,9 @@ type Driver interface {
 	// CompareDisks and CompareHardware return why a VM of another host could not run here.
 	CompareDisks(ctx context.Context, need planner.Need) []string
 	CompareHardware(ctx context.Context, need planner.Need) []string
+	// CheckAccess returns why this host does not reach the VM's network storage, and what cannot be checked of its
+	// storage and networks.
+	CheckAccess(ctx context.Context, need planner.Need, depth safety.Depth) safety.Verdict
 
 	Mover
 }

@@ -15,13 +15,15 @@ const (
 	kindFlags   = "cpu-flags"  // Value has the flags, separated by spaces
 	kindFile    = "host-file"  // Value names the file, and Place the setting
 	kindSpace   = "space"      // Value is a number of bytes, and Place the pool
+
+	KindNetworkDisk = "network-disk" // Value is the disk's target, and Detail says how to reach and recognise it
 )
 
 // maxClaims bounds the work for one guest of another host.
 const maxClaims = 1024
 
-// ErrUnchecked means that the agent lacks a privilege which earlier releases did not require.
-// The guest migrates with a warning. An error that wraps it names the remedy.
+// ErrUnchecked means that the agent lacks the privilege or the means for a check.
+// The guest migrates with a warning. An error that wraps it says why.
 var ErrUnchecked = errors.New("not checked")
 
 // Destination reports the facts of the host to which a guest would migrate. The names come from another host.
@@ -36,13 +38,27 @@ type Destination interface {
 type Verdict struct {
 	Problems []string
 	Warnings []string
+	// IsTransient means that the problems come from storage that does not answer at the moment.
+	IsTransient bool
 }
+
+// Depth says how much a check may cost.
+type Depth uint8
+
+const (
+	// DepthExact asks about each disk now, as before a migration.
+	DepthExact Depth = iota
+	// DepthSurvey may use recent answers, because the check is repeated for all VMs.
+	DepthSurvey
+)
 
 // Add records the result of one check.
 func (v *Verdict) Add(err error) {
 	switch {
 	case errors.Is(err, ErrUnchecked):
-		v.Warnings = append(v.Warnings, err.Error())
+		if !slices.Contains(v.Warnings, err.Error()) {
+			v.Warnings = append(v.Warnings, err.Error())
+		}
 	case err != nil:
 		v.Problems = append(v.Problems, err.Error())
 	}

@@ -1,6 +1,8 @@
 package safety
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -51,6 +53,19 @@ func CheckNetwork(claim platform.Claim, reach Reach, lookupErr error) error {
 		return fmt.Errorf("the path of the network %s is %w: %s", claim.Value, ErrUnchecked, reach.Unchecked)
 	}
 	return nil
+}
+
+// AddUncheckedNetworks adds the warnings of CheckNetwork, but not its problems.
+func (v *Verdict) AddUncheckedNetworks(ctx context.Context, claims []platform.Claim, find func(context.Context, string) (Reach, error)) {
+	for _, claim := range claims[:min(len(claims), maxClaims)] {
+		if claim.Kind != KindNetwork {
+			continue
+		}
+		reach, err := find(ctx, claim.Value)
+		if err = CheckNetwork(claim, reach, err); errors.Is(err, ErrUnchecked) {
+			v.Add(err)
+		}
+	}
 }
 
 // isOtherNetwork reports whether the tags of two hosts prove that they mean different networks.

@@ -11,6 +11,8 @@ import (
 
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/safety"
+	"headroom/agent/names"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -34,6 +36,9 @@ type compareAnswer struct {
 	Space []room.PoolSpace `json:"space,omitempty"`
 	// Method repeats that of the need. An agent that only knows live migrations leaves it out.
 	Method planner.Method `json:"method,omitempty"`
+	// ChecksAccess and Unchecked are as in planner.Offer.
+	ChecksAccess bool     `json:"checks_access,omitempty"`
+	Unchecked    []string `json:"unchecked,omitempty"`
 
 	isTooOld bool // to be asked
 }
@@ -60,7 +65,8 @@ func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests
 }
 
 func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
-	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(s.opts.Cluster.CompareNeed(ctx, need))}
+	refusals, unchecked := s.opts.Cluster.SurveyNeed(ctx, need)
+	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(refusals), ChecksAccess: true, Unchecked: unchecked}
 	if answer.Problem != "" {
 		return answer
 	}
@@ -118,6 +124,7 @@ func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, ba
 	}
 	for i := range answers {
 		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
+		answers[i].Unchecked = safety.ReadUnchecked(&batch[i].Need, answers[i].ChecksAccess, answers[i].Unchecked)
 		if answers[i].Method != batch[i].Need.Method {
 			answers[i].Problem = "its agent only migrates running VMs: upgrade it"
 		}
@@ -141,6 +148,8 @@ type Comparer struct {
 	// unchecked has the hosts that are too old to compare, or to tell their VMs' devices.
 	unchecked map[planner.HostID]bool
 	space     map[route][]room.PoolSpace
+	// skipped has the names of the hosts that have left a check out, by their warning.
+	skipped map[string][]string
 }
 
 // route is the migration of a VM to a host.
@@ -151,7 +160,7 @@ type route struct {
 
 // NewComparer returns a Comparer for some reports. own may be nil.
 func (s *Surveyor) NewComparer(g *Reports, own Source) *Comparer {
-	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}}
+	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}, skipped: map[string][]string{}}
 }
 
 // NewCluster returns the cluster of the sheets, which asks its hosts until ctx ends.
@@ -209,6 +218,7 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 			c.unchecked[targets[k]] = true
 		}
 		out[places[k]] = why
+		c.noteSkipped(targets[k], answer.Unchecked)
 		if len(answer.Space) > 0 {
 			c.space[route{requests[k].Need.VM, targets[k]}] = answer.Space
 		}
@@ -216,10 +226,22 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 	return out
 }
 
+func (c *Comparer) noteSkipped(host planner.HostID, warnings []string) {
+	for _, warning := range warnings {
+		if name := c.s.opts.Cluster.HostName(host); !slices.Contains(c.skipped[warning], name) {
+			c.skipped[warning] = append(c.skipped[warning], name)
+		}
+	}
+}
+
 // ListNotes says what the answer takes for granted.
 func (c *Comparer) ListNotes() (notes []string) {
 	for _, id := range slices.Sorted(maps.Keys(c.unchecked)) {
 		notes = append(notes, "The agent of "+c.s.opts.Cluster.HostName(id)+" is too old to compare processors and disks: they are assumed to be compatible.")
+	}
+	for _, warning := range slices.Sorted(maps.Keys(c.skipped)) {
+		slices.Sort(c.skipped[warning])
+		notes = append(notes, fmt.Sprintf("On %s, %s.", names.ListFew(c.skipped[warning]), warning))
 	}
 	return notes[:min(len(notes), maxNotes)]
 }

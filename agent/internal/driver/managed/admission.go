@@ -96,3 +96,9 @@ func (d *Driver) logWarning(vm planner.VMID, warning string) {
 		d.log.Warn("a guest migrates without some safety checks", "vm", vm, "reason", warning)
 	}
 }
+
+// CheckAccess only has warnings, because a manager defines shared storage once for all its hosts.
+func (d *Driver) CheckAccess(ctx context.Context, need planner.Need, _ safety.Depth) (verdict safety.Verdict) {
+	verdict.AddUncheckedNetworks(ctx, driver.HardwareOf(&need).Claims, d.manager.FindNetwork)
+	return verdict
+}

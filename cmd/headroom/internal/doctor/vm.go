@@ -37,6 +37,9 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 			findings = append(findings, newOK(h.Host, accepts))
 		}
 		add(h.Host, h.Obstacles)
+		for _, text := range h.Unchecked {
+			findings = append(findings, newWarning("", text, ""))
+		}
 	}
 	if len(d.Obstacles) == 0 {
 		what := newOK(d.Name, fmt.Sprintf("may move; %d of %d hosts could take it", accept, len(d.Hosts)))
