@@ -5895,6 +5895,9 @@ components:
           items:
             $ref: '#/components/schemas/DiskGrowth'
           type: array
+        unknown:
+          description: Why its space is unknown. All figures are then 0.
+          type: string
       required:
       - name
       - data
@@ -5919,6 +5922,9 @@ components:
           type: integer
         low:
           description: It is nearly full, or full within about 14 days.
+          type: boolean
+        full:
+          description: Writes that need new space fail or wait. It is then low too.
           type: boolean
       required:
       - capacity_bytes

@@ -15,7 +15,19 @@ type StoragePool struct {
 	StaleBytes int64 `json:"stale_bytes,omitempty"`
 	// The VMs that grow fastest, of those whose size is known.
 	GrowingVMs []DiskGrowth `json:"growing_vms,omitempty"`
+	// Why its space is unknown. All figures are then 0.
+	Unknown SpaceCause `json:"unknown,omitempty"`
 }
+
+// SpaceCause says why the space of a pool is unknown.
+type SpaceCause string
+
+// The values of SpaceCause.
+const (
+	SpaceNoAnswer    SpaceCause = "no_answer"    // the storage hangs, or is not active
+	SpaceNoAccess    SpaceCause = "no_access"    // the agent lacks a privilege, a key or a library
+	SpaceNotReported SpaceCause = "not_reported" // the storage has no such figures
+)
 
 // StorageSpace is the data or the metadata of a storage pool.
 type StorageSpace struct {
@@ -30,6 +42,8 @@ type StorageSpace struct {
 	FullInS int64 `json:"full_in_s,omitempty"`
 	// It is nearly full, or full within about 14 days.
 	IsLow bool `json:"low,omitempty"`
+	// Writes that need new space fail or wait. It is then low too.
+	IsFull bool `json:"full,omitempty"`
 }
 
 // DiskGrowth is how fast the disks of a VM grow in a storage pool.

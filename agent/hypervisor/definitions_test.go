@@ -52,7 +52,7 @@ func (p vmParts) String() string {
 		`<os><type>hvm</type>` + p.os + `</os><devices>` + p.devices + `</devices></domain>`
 }
 
-func rbdDisk(within string) vmParts {
+func formatRBDDisk(within string) vmParts {
 	return vmParts{devices: "<disk type='network'><source protocol='rbd' name='vms/web'>" + within + "</source><target dev='vda'/></disk>"}
 }
 
@@ -82,10 +82,10 @@ func TestMovableDefinitions(t *testing.T) {
 		{devices: "<vsock><cid auto='no' address='7'/></vsock>"}:                                          "context-id 7",
 		{devices: "<interface type='bridge'><source bridge='br0'/><filterref filter='web'/></interface>"}: "filter web",
 
-		rbdDisk("<config file='/srv/shared/ceph.conf'/>"):                              "input /srv/shared/ceph.conf",
-		rbdDisk("<auth username='vms'><secret type='ceph' usage='client'/></auth>"):    "secret ceph client",
-		rbdDisk("<encryption format='luks'><secret uuid='0a81f5b2'/></encryption>"):    "secret 0a81f5b2",
-		rbdDisk("<encryption format='luks'><secret usage='/srv/a.img'/></encryption>"): "secret volume /srv/a.img",
+		formatRBDDisk("<config file='/srv/shared/ceph.conf'/>"):                              "input /srv/shared/ceph.conf",
+		formatRBDDisk("<auth username='vms'><secret type='ceph' usage='client'/></auth>"):    "secret ceph client",
+		formatRBDDisk("<encryption format='luks'><secret uuid='0a81f5b2'/></encryption>"):    "secret 0a81f5b2",
+		formatRBDDisk("<encryption format='luks'><secret usage='/srv/a.img'/></encryption>"): "secret volume /srv/a.img",
 	} {
 		d, err := judgeDomain(parts.String())
 		if err := errors.Join(err, checkOffer(&d, testShared), checkTunnel(&d, testShared, parts.String())); err != nil || !d.Migratable {
@@ -124,7 +124,7 @@ func TestUnmovableDefinitions(t *testing.T) {
 		{devices: "<smartcard mode='host'/>"}:                                                                   "smart card",
 		{devices: "<serial type='null' qemu:type='tcp'/>"}:                                                      "name space",
 		{devices: "<serial type='tcp'><source mode='bind' host='::' service='1'/></serial>"}:                    "libvirt.migrate_uri",
-		rbdDisk("<config file='/etc/ceph/ceph.conf'/>"):                                                         "libvirt.shared_paths",
+		formatRBDDisk("<config file='/etc/ceph/ceph.conf'/>"):                                                         "libvirt.shared_paths",
 	} {
 		for _, live := range []vmParts{parts, {}} {
 			d, err := judgeBoth(live.String(), parts.String())
@@ -211,7 +211,7 @@ func TestNoSecretIsShown(t *testing.T) {
 		{top: "<qemu:commandline><qemu:arg value='secret,data=S'/></qemu:commandline>"},
 		{top: "<description>S</description>"}, {top: "<bootloader_args>S</bootloader_args>"}, {top: "<vault>S</vault>"},
 		{top: "<metadata><x:key xmlns:x='urn:x'>S</x:key></metadata>"},
-		rbdDisk("<cookies><cookie name='session'>S</cookie></cookies>"),
+		formatRBDDisk("<cookies><cookie name='session'>S</cookie></cookies>"),
 		{devices: "<disk type='network'><source protocol='https' name='a.iso' query='token=S'/><target dev='vda'/></disk>"},
 	} {
 		text := strings.ReplaceAll(parts.String(), "S", secret)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"path/filepath"
 
-	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
 
 	"headroom/agent/hypervisor/internal/storage"
@@ -70,13 +69,9 @@ func (d *Libvirt) describeCopy(ctx context.Context, dom *Domain, l *layer) error
 }
 
 func (d *Libvirt) isInLogicalPool(ctx context.Context, path string) bool {
-	found, err := askDriver(ctx, d, "find the pool of "+path, func(c *libvirt.Connect) (Pool, error) {
-		pool, found, err := openPool(c, filepath.Dir(path))
-		if err != nil {
-			return found, err
-		}
-		return found, pool.Free()
-	})
+	ctx, cancel := context.WithTimeout(ctx, d.o.Timeout)
+	defer cancel()
+	found, err := d.poolList.findPool(ctx, filepath.Dir(path))
 	return err == nil && found.IsLogical
 }
 

@@ -72,7 +72,7 @@ type Libvirt struct {
 	seen                              lastSeen
 	pools                             poolCache
 	poolList                          poolList
-	missing                           missingVolumes
+	refreshes                         refreshLog
 	finder                            storage.Finder
 	locator                           blockdev.Locator
 	definitions                       definitionCache
@@ -80,7 +80,7 @@ type Libvirt struct {
 	reaches                           reachCache
 	qemuConf                          qemu.ConfCache
 	files                             imagefile.Cache
-	poolLocks                         keylock.Set
+	poolLocks, mountLocks             keylock.Set
 	trial                             sync.Mutex // held while ValidateDefinition has a VM defined
 
 	mu       sync.Mutex

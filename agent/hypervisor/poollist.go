@@ -21,11 +21,10 @@ type poolIndex map[string]Pool
 type poolList struct {
 	read func(context.Context) (poolIndex, error) // has its own timeout
 
-	mu          sync.Mutex
-	last        poolIndex            // nil after an error; guarded by mu
-	validUntil  time.Time            // of last; guarded by mu
-	pending     *poolListing         // guarded by mu
-	refreshedAt map[string]time.Time // by directory; guarded by mu
+	mu         sync.Mutex
+	last       poolIndex    // nil after an error; guarded by mu
+	validUntil time.Time    // of last; guarded by mu
+	pending    *poolListing // guarded by mu
 }
 
 // poolListing is one call of poolList.read. pools and err are set when done is closed.
@@ -84,18 +83,4 @@ func (l *poolList) markOutdated() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.validUntil = time.Time{}
-}
-
-// claimRefresh returns true once in infoMaxAge for each pool.
-func (l *poolList) claimRefresh(dir string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.refreshedAt[dir]) < infoMaxAge {
-		return false
-	}
-	if l.refreshedAt == nil || len(l.refreshedAt) >= maxDomains {
-		l.refreshedAt = map[string]time.Time{}
-	}
-	l.refreshedAt[dir] = time.Now()
-	return true
 }

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
@@ -43,25 +41,13 @@ func (d *Libvirt) FindPool(ctx context.Context, nameOrDir string) (Pool, error) 
 		nameOrDir = filepath.Clean(nameOrDir)
 	}
 	pool, err := d.poolList.findPool(ctx, nameOrDir)
-	if pool.IsLogical && d.poolList.claimRefresh(pool.Dir) && d.refreshVolumeGroup(ctx, pool.Dir) {
+	if pool.IsLogical && d.refreshChangedGroup(ctx, pool.Dir) {
 		pool, err = d.poolList.findPool(ctx, nameOrDir)
 	}
 	if err != nil || pool.IsLogical {
 		return pool, classifyStorageError(err)
 	}
 	return lookAtStorage(ctx, d, &Disk{Pool: nameOrDir}, func() (Pool, error) { return MeasureDirectory(pool.Dir) })
-}
-
-// refreshVolumeGroup makes libvirt notice what LVM's own commands have changed. It reports whether that succeeded
-// within refreshLimit. A slower refresh continues in the background.
-func (d *Libvirt) refreshVolumeGroup(ctx context.Context, dir string) bool {
-	refresh := func() (struct{}, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), imageTimeout)
-		defer cancel()
-		return struct{}{}, d.usePool(dir, func(_ *libvirt.Connect, pool *libvirt.StoragePool) error { return d.refreshPool(ctx, pool) })
-	}
-	_, err := calls.Run(ctx, d.storagePool, calls.Call[struct{}]{Subject: "refresh " + dir, Timeout: refreshLimit, Fn: refresh})
-	return err == nil
 }
 
 // listPools returns the pools to which disks can be copied. Only volume groups have their space set.
@@ -181,51 +167,14 @@ func (d *Libvirt) lockPool(ctx context.Context, pool *libvirt.StoragePool) (unlo
 	return d.poolLocks.Lock(ctx, name)
 }
 
-func (d *Libvirt) refreshPool(ctx context.Context, pool *libvirt.StoragePool) error {
-	unlock, err := d.lockPool(ctx, pool)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	defer d.poolList.markOutdated()
-	return pool.Refresh(0)
-}
-
-// missingVolumes has the volumes that a refresh has not found within infoMaxAge. Otherwise a VM whose volume was
-// deleted would cause a refresh with each list of the VMs.
-type missingVolumes struct {
-	mu    sync.Mutex
-	since time.Time       // guarded by mu
-	keys  map[string]bool // guarded by mu
-}
-
-func (m *missingVolumes) has(key string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.keys[key] && time.Since(m.since) <= infoMaxAge
-}
-
-func (m *missingVolumes) add(key string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if time.Since(m.since) > infoMaxAge || len(m.keys) >= maxDomains {
-		m.since, m.keys = time.Now(), map[string]bool{}
-	}
-	m.keys[key] = true
-}
-
-// findVolumePath refreshes the pool if libvirt does not know the volume: another host may have created it.
+// findVolumePath also finds a volume that libvirt does not know yet. It may hang.
 func (d *Libvirt) findVolumePath(ctx context.Context, pool *libvirt.StoragePool, name string) (string, error) {
 	volume, err := pool.LookupStorageVolByName(name)
-	poolName, _ := pool.GetName() // fails only for a pool that is not one
-	key := poolName + "/" + name
-	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) && !d.missing.has(key) {
-		if err = d.refreshPool(ctx, pool); err == nil {
-			volume, err = pool.LookupStorageVolByName(name)
+	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
+		if err := d.refreshForVolume(ctx, pool, name); err != nil {
+			return "", err
 		}
-		if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
-			d.missing.add(key)
-		}
+		volume, err = pool.LookupStorageVolByName(name)
 	}
 	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
 		return "", os.ErrNotExist

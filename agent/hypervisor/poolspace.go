@@ -2,8 +2,10 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -11,17 +13,19 @@ import (
 
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/support/blockdev"
+	"headroom/agent/internal/support/ceph"
 	"headroom/agent/platform"
 )
 
 // imagesByVM has paths by the UUID of the VM that writes to them.
 type imagesByVM map[string][]string
 
-// StoragePools implements platform.StorageMeter for directories and volume groups. A directory in which a running VM
-// has an image counts even if it is no pool of libvirt. No pool is refreshed, because that would lock it.
+// StoragePools implements platform.StorageMeter for directories, LVM and network disks. Storage on which a running VM
+// has a disk counts even if it is no pool of libvirt. No pool is refreshed, because that would lock it.
 func (d *Libvirt) StoragePools(ctx context.Context) ([]platform.StoragePool, error) {
 	index, err := d.listPools(ctx) // libvirt may have no storage driver
-	images := d.listImagesByDirectory(index)
+	domains := d.listResidentDomains()
+	images := listImagesByDirectory(domains, index)
 	var out []platform.StoragePool
 	for _, name := range index.listNames(images) {
 		pool, isListed := index[name]
@@ -35,9 +39,28 @@ func (d *Libvirt) StoragePools(ctx context.Context) ([]platform.StoragePool, err
 		measure := func() (platform.StoragePool, error) { return d.measureImages(name, pool.Dir, images[pool.Dir]) }
 		if measured, err := lookAtStorage(ctx, d, &Disk{Source: pool.Dir + "/"}, measure); err == nil {
 			out = append(out, measured)
+		} else if !errors.Is(err, ErrNoPool) && !errors.Is(err, os.ErrNotExist) {
+			unknown := platform.StoragePool{Name: name, Location: pool.Dir, Unknown: classifySpaceError(err)}
+			d.setLocation(&unknown, d.locator.Locate(pool.Dir))
+			out = append(out, unknown)
 		}
 	}
-	return out, err
+	return slices.Concat(out, d.measureThinPools(ctx, index, images), d.measureNetworkPools(ctx, domains)), err
+}
+
+var errSpaceNotReported = errors.New("the storage does not report its space")
+
+// classifySpaceError returns "" for nil.
+func classifySpaceError(err error) platform.SpaceCause {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, errSpaceNotReported):
+		return platform.SpaceNotReported
+	case errors.Is(err, os.ErrPermission), errors.Is(err, errNoSecretValue), errors.Is(err, ceph.ErrDenied), errors.Is(err, ceph.ErrUnavailable):
+		return platform.SpaceNoAccess
+	}
+	return platform.SpaceNoAnswer
 }
 
 // listNames returns the names of the pools, and then the other directories with images. The pool "default" is first,
@@ -58,12 +81,17 @@ func (index poolIndex) listNames(images map[string]imagesByVM) (names []string) 
 	return names
 }
 
-// listImagesByDirectory returns the images to which the VMs that Domains has listed still write.
-func (d *Libvirt) listImagesByDirectory(index poolIndex) map[string]imagesByVM {
+// listResidentDomains returns the VMs that Domains has listed and that still run here, by UUID.
+func (d *Libvirt) listResidentDomains() map[string]Domain {
 	d.seen.mu.Lock()
 	domains := maps.Clone(d.seen.domains)
 	d.seen.mu.Unlock()
 	maps.DeleteFunc(domains, func(id string, dom Domain) bool { return dom.Incoming || d.pids.DomainOf(dom.PID) != id })
+	return domains
+}
+
+// listImagesByDirectory returns the images to which some VMs write.
+func listImagesByDirectory(domains map[string]Domain, index poolIndex) map[string]imagesByVM {
 	images := map[string]imagesByVM{}
 	for id, dom := range domains {
 		for _, disk := range dom.Disks {

@@ -24,7 +24,16 @@ var errStorageHangs = errors.New("its storage does not answer: check the mount, 
 // the storage is dead. Then it is given up, and no second look at the same storage begins
 // before the first one has returned: libvirt and VMs on other storage are not delayed.
 func lookAtStorage[T any](ctx context.Context, d *Libvirt, disk *Disk, fn func() (T, error)) (T, error) {
-	v, err := calls.Run(ctx, d.storagePool, calls.Call[T]{Subject: storageOf(disk), Timeout: d.o.Timeout, Fn: fn})
+	subject := storageOf(disk)
+	if d.locator.Locate(subject).IsShared { // concurrent calls would all hang before the first one times out
+		unlock, err := d.mountLocks.Lock(ctx, subject)
+		if err != nil {
+			var zero T
+			return zero, classifyStorageError(err)
+		}
+		defer unlock()
+	}
+	v, err := calls.Run(ctx, d.storagePool, calls.Call[T]{Subject: subject, Timeout: d.o.Timeout, Fn: fn})
 	return v, classifyStorageError(err)
 }
 

@@ -26,10 +26,26 @@ type StoragePool struct {
 	StaleBytes int64
 	// VMBytes is the space that the running VMs of this host take in it, by their UUIDs, as far as it is known.
 	VMBytes map[string]int64
+	// IsFull is true if the storage blocks writes for lack of space, whatever the figures say.
+	IsFull bool
+	// IsEstimated is true if Capacity is Ceph's estimate, which is too high while OSDs are down.
+	IsEstimated bool
+	// Unknown is set if the pool has no figures.
+	Unknown SpaceCause
 }
+
+// SpaceCause says why the space of a pool is unknown.
+type SpaceCause string
+
+// The values of SpaceCause.
+const (
+	SpaceNoAnswer    SpaceCause = "no_answer"    // the storage hangs, or is not active
+	SpaceNoAccess    SpaceCause = "no_access"    // the agent lacks a privilege, a key or a library
+	SpaceNotReported SpaceCause = "not_reported" // the storage has no such figures
+)
 
 // StorageMeter is a driver that can read the storage pools of its host.
 type StorageMeter interface {
-	// StoragePools returns the active pools. Those that cannot be read now are left out. It may be slow.
+	// StoragePools returns the active pools. Those that cannot be read now are left out, or have Unknown set. It may be slow.
 	StoragePools(ctx context.Context) ([]StoragePool, error)
 }

@@ -18,7 +18,7 @@ var (
 func collectStorage(pools []api.StoragePool, gauge emitFunc) {
 	for _, pool := range pools {
 		for part, space := range map[string]*api.StorageSpace{"data": &pool.Data, "metadata": pool.Metadata} {
-			if space == nil {
+			if space == nil || pool.Unknown != "" {
 				continue
 			}
 			labels := []string{pool.Name, part, strconv.FormatBool(pool.IsShared)}

@@ -154,7 +154,11 @@ func writeStorage(w io.Writer, pools []api.StoragePool) {
 	}
 	cli.WriteRow(w, "\nSTORAGE POOL", "HOST", "USED", "FREE", "GROWTH", "FULL IN", "LOW")
 	for _, row := range storagetext.ListRows(pools) {
-		cli.WriteRow(w, row.Pool, row.Host, row.Used, row.Free, row.Growth, row.FullIn, yesNo(row.IsLow))
+		low := yesNo(row.IsLow)
+		if row.IsUnknown {
+			low = display.Absent
+		}
+		cli.WriteRow(w, row.Pool, row.Host, row.Used, row.Free, row.Growth, row.FullIn, low)
 	}
 }
 

@@ -11,17 +11,24 @@ import (
 	"headroom/agent/api"
 )
 
-const absent = "-"
+const (
+	absent     = "-"
+	sharedHost = "(shared)"
+)
 
 // Row is the data or the metadata of a pool in a table.
 type Row struct {
 	Pool, Host, Used, Free, Growth, FullIn string
-	IsLow                                  bool
+	IsLow, IsUnknown                       bool
 }
 
 // ListRows returns a row for each pool, and one more for the metadata of a thin pool.
 func ListRows(pools []api.StoragePool) (rows []Row) {
 	for _, pool := range pools {
+		if pool.Unknown != "" {
+			rows = append(rows, newUnknownRow(&pool))
+			continue
+		}
 		name := pool.Name
 		if pool.IsThick {
 			name += " (thick)"
@@ -34,8 +41,19 @@ func ListRows(pools []api.StoragePool) (rows []Row) {
 	return rows
 }
 
+var causeTexts = map[api.SpaceCause]string{
+	api.SpaceNoAnswer:    " (no answer)",
+	api.SpaceNoAccess:    " (no access)",
+	api.SpaceNotReported: " (not reported)",
+}
+
+func newUnknownRow(pool *api.StoragePool) Row {
+	used := "unknown" + causeTexts[pool.Unknown]
+	return Row{Pool: pool.Name, Host: cmp.Or(pool.Host, sharedHost), Used: used, Free: absent, Growth: absent, FullIn: absent, IsUnknown: true}
+}
+
 func newRow(name, host string, s *api.StorageSpace) Row {
-	row := Row{Pool: name, Host: cmp.Or(host, "(shared)"), Free: formatFree(s), FullIn: absent, IsLow: s.IsLow}
+	row := Row{Pool: name, Host: cmp.Or(host, sharedHost), Free: formatFree(s), FullIn: absent, IsLow: s.IsLow}
 	row.Used = formatShare(s) + " of " + formatBytes(s.CapacityBytes)
 	switch growth := s.GrowthBytesPerDay; {
 	case growth == nil:
@@ -45,7 +63,9 @@ func newRow(name, host string, s *api.StorageSpace) Row {
 	default:
 		row.Growth = formatGrowth(*growth)
 	}
-	if s.FullInS > 0 {
+	if s.IsFull {
+		row.FullIn = "now"
+	} else if s.FullInS > 0 {
 		row.FullIn = formatDays(s.FullInS)
 	}
 	return row
@@ -53,6 +73,9 @@ func newRow(name, host string, s *api.StorageSpace) Row {
 
 // DescribeSpace continues a sentence whose subject is a pool or its metadata.
 func DescribeSpace(s *api.StorageSpace) string {
+	if s.IsFull {
+		return fmt.Sprintf("is full (%s of %s used)", formatBytes(s.UsedBytes), formatBytes(s.CapacityBytes))
+	}
 	text := fmt.Sprintf("is %s full (%s free)", formatShare(s), formatFree(s))
 	if s.FullInS > 0 && s.GrowthBytesPerDay != nil && s.UsedBytes < s.CapacityBytes {
 		text += fmt.Sprintf(", grows by %s, and will be full in %s", formatGrowth(*s.GrowthBytesPerDay), formatDays(s.FullInS))

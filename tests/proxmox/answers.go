@@ -44,7 +44,10 @@ func (c *Cluster) listVisible() []*guest {
 	return slices.Collect(maps.Values(c.guests))
 }
 
-func (c *Cluster) listResources(*request) (any, error) {
+func (c *Cluster) listResources(r *request) (any, error) {
+	if r.FormValue("type") == "storage" {
+		return c.listStorageResources(), nil
+	}
 	out := []object{}
 	for _, g := range c.listVisible() {
 		o := describeGuest(g)

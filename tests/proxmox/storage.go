@@ -30,20 +30,20 @@ func (c *Cluster) listStorageConfig(*request) (any, error) {
 	}, nil
 }
 
-// listStorages counts a disk only once it has arrived, which is the latest that a thin pool may show it.
-func (c *Cluster) listStorages(r *request) (any, error) {
+// describeStorages counts a disk only once it has arrived, which is the latest that a thin pool may show it.
+func (c *Cluster) describeStorages(node string) []object {
 	if !slices.Contains(c.rights, "Datastore.Audit") {
-		return []object{}, nil
+		return []object{}
 	}
 	free := c.freeSpace
 	for _, g := range c.guests {
 		for _, disk := range g.localDisks {
-			if size, ok := disk["size"].(int); ok && g.node == r.PathValue("node") {
+			if size, ok := disk["size"].(int); ok && g.node == node {
 				free = max(0, free-int64(size))
 			}
 		}
 	}
-	all := []object{
+	return []object{
 		{"storage": "nas", "type": "nfs", "content": "iso,images", "active": 1, "enabled": 1, "shared": 1,
 			"avail": c.freeSpace, "used": max(0, storageSize-c.freeSpace), "total": storageSize},
 		{"storage": "local-lvm", "type": "lvmthin", "content": "rootdir,images", "active": 1, "enabled": 1, "shared": 0,
@@ -52,9 +52,30 @@ func (c *Cluster) listStorages(r *request) (any, error) {
 		{"storage": "local", "type": "dir", "content": "backup,snippets", "active": 1, "enabled": 1, "shared": 0,
 			"avail": 0, "used": storageSize / 20 * 19, "total": storageSize},
 	}
-	return slices.DeleteFunc(all, func(s object) bool {
-		return r.Form.Has("storage") && s["storage"] != r.FormValue("storage") || !strings.Contains(fmt.Sprint(s["content"]), r.FormValue("content"))
+}
+
+func (c *Cluster) listStorages(r *request) (any, error) {
+	wanted := strings.Split(r.FormValue("content"), ",")
+	return slices.DeleteFunc(c.describeStorages(r.PathValue("node")), func(s object) bool {
+		hasContent := slices.ContainsFunc(wanted, func(kind string) bool { return strings.Contains(fmt.Sprint(s["content"]), kind) })
+		return r.Form.Has("storage") && s["storage"] != r.FormValue("storage") || !hasContent
 	}), nil
+}
+
+// listStorageResources returns what pvestatd has published on each node.
+func (c *Cluster) listStorageResources() []object {
+	out := []object{}
+	for _, node := range c.nodeNames() {
+		for _, s := range c.describeStorages(node) {
+			o := object{"id": fmt.Sprint("storage/", node, "/", s["storage"]), "type": "storage", "node": node, "status": "unknown",
+				"storage": s["storage"], "plugintype": s["type"], "content": s["content"], "shared": s["shared"]}
+			if s["active"] == 1 {
+				maps.Copy(o, object{"status": "available", "disk": s["used"], "maxdisk": s["total"]})
+			}
+			out = append(out, o)
+		}
+	}
+	return out
 }
 
 func (c *Cluster) listThinPools(*request) (any, error) {

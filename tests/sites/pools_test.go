@@ -67,3 +67,18 @@ func TestSharedPoolCountsOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestFullPoolIsCritical(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		local := hostmodel.Pool{Name: "ssd", Location: "/ssd", Capacity: 100 << 30, OtherBytes: func(time.Time) int64 { return 100 << 30 }}
+		nas := hostmodel.Pool{Name: "nas", Location: "/nas", IsShared: true, Capacity: local.Capacity, OtherBytes: local.OtherBytes}
+		s.AddHost(HostSpec{Name: "hv1", Cores: 8, GiB: 64, Pools: []hostmodel.Pool{nas, local}})
+		s.AddHost(HostSpec{Name: "hv2", Cores: 8, GiB: 64, Pools: []hostmodel.Pool{nas}})
+		time.Sleep(2 * time.Minute)
+		all := Ask[api.Health](s.Hosts[1], "GET /health", nil).Problems
+		full := slices.DeleteFunc(all, func(p api.HealthProblem) bool { return p.Code != "storage_full" || p.Severity != api.SeverityCritical })
+		if warnings := s.Hosts[1].listSpaceProblems(); len(full) != 2 || len(warnings) > 0 {
+			s.T.Errorf("want one critical problem for each pool: %+v, %+v", full, warnings)
+		}
+	})
+}

@@ -29,6 +29,7 @@ const (
 	DiskAdvice          Code = "disk_migration_advised"
 	OvercommitTooLow    Code = "memory_overcommit_too_low"
 	FailoverLost        Code = "n_plus_1_lost"
+	StorageFull         Code = "storage_full"
 	SpaceLow            Code = "storage_space_low"
 	SharedSpaceLow      Code = "shared_storage_space_low"
 	MetadataLow         Code = "thin_metadata_low"
@@ -100,6 +101,8 @@ var kinds = map[Code]kind{
 	// N+1 is calculated once in ten checks. Two results must agree, because one may catch a passing state.
 	FailoverLost: {severity: api.SeverityWarning, beginDelay: 12, endDelay: 4, mayRecur: true,
 		remedy: "run `headroom capacity`: it names the VMs and what they lack; if a few migrations restore N+1, `headroom plan` has them"},
+	StorageFull: {severity: api.SeverityCritical, endDelay: 2,
+		remedy: "VMs cannot write: extend the storage, raise its quota, or delete unused images, snapshots or backups; then resume paused VMs"},
 	SpaceLow: {severity: api.SeverityWarning, endDelay: 6, mayRecur: true,
 		remedy: "extend the pool, delete unused images, snapshots or backups, or run `headroom plan` on {host} to see whether a VM can leave"},
 	SharedSpaceLow: {severity: api.SeverityWarning, beginDelay: 2, endDelay: 6, mayRecur: true,

@@ -11,10 +11,13 @@ func FindLowLocalPools(pools []api.StoragePool) (found []Problem) {
 	for _, pool := range pools {
 		if pool.Data.IsLow && !pool.IsShared {
 			text := storagetext.DescribePool(&pool)
-			found = append(found, Problem{Code: SpaceLow, Subject: pool.Name, Text: text})
+			found = append(found, Problem{Code: chooseSpaceCode(&pool.Data, SpaceLow), Subject: pool.Name, Text: text})
 		}
 		if pool.Metadata != nil && pool.Metadata.IsLow {
 			text := "the metadata of thin pool " + pool.Name + " " + storagetext.DescribeSpace(pool.Metadata)
+			if pool.Metadata.IsFull && !pool.Data.IsFull { // the warning stays, for its own remedy
+				found = append(found, Problem{Code: StorageFull, Subject: pool.Name, Text: text})
+			}
 			found = append(found, Problem{Code: MetadataLow, Subject: pool.Name, Text: text})
 		}
 	}
@@ -29,8 +32,15 @@ func (s *clusterSurvey) findLowSharedPools() (found []Problem) {
 	for _, pool := range pools {
 		if pool.Data.IsLow && pool.IsShared {
 			text := "shared " + storagetext.DescribePool(&pool)
-			found = append(found, Problem{Code: SharedSpaceLow, Subject: pool.Name, Text: text})
+			found = append(found, Problem{Code: chooseSpaceCode(&pool.Data, SharedSpaceLow), Subject: pool.Name, Text: text})
 		}
 	}
 	return found
+}
+
+func chooseSpaceCode(space *api.StorageSpace, warning Code) Code {
+	if space.IsFull {
+		return StorageFull
+	}
+	return warning
 }

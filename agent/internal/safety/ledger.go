@@ -33,7 +33,9 @@ type Share struct {
 // Ledger reserves pool space for copies whose progress is not visible, so each counts in full until it is released.
 // Make it with NewLedger. It is safe for concurrent use.
 type Ledger struct {
-	measure func(ctx context.Context, pool string) (Pool, error)
+	// Estimate is what Report uses. It may be replaced, before the first use, by a cheaper source than measure.
+	Estimate func(ctx context.Context, pool string) (Pool, error)
+	measure  func(ctx context.Context, pool string) (Pool, error)
 	// turn is held from a measurement until the reservation that rests on it.
 	turn     *semaphore.Weighted
 	measured map[string]measurement // guarded by turn
@@ -54,6 +56,7 @@ type measurement struct {
 // NewLedger returns an empty ledger. measure asks the platform for the current state of a pool.
 func NewLedger(measure func(ctx context.Context, pool string) (Pool, error)) *Ledger {
 	return &Ledger{
+		Estimate: measure,
 		measure:  measure,
 		turn:     semaphore.NewWeighted(1),
 		measured: map[string]measurement{},
@@ -117,6 +120,10 @@ func (l *Ledger) awaitTurn(ctx context.Context, verdict *Verdict) bool {
 
 // assess reads the reservations before the pools, so that a copy which ends in between is not missed.
 func (l *Ledger) assess(ctx context.Context, vm planner.VMID, need SpaceNeed, maxAge time.Duration) (shares []Share, verdict Verdict) {
+	measure := l.Estimate
+	if maxAge == 0 {
+		measure = l.measure
+	}
 	promised, releases := l.sumOthers(vm)
 	maps.DeleteFunc(l.measured, func(_ string, m measurement) bool {
 		return m.releases != releases || time.Since(m.at) >= maxAge
@@ -124,7 +131,7 @@ func (l *Ledger) assess(ctx context.Context, vm planner.VMID, need SpaceNeed, ma
 	for _, name := range slices.Sorted(maps.Keys(need)) {
 		m, isCached := l.measured[name]
 		if !isCached {
-			m.pool, m.err = l.measure(ctx, name)
+			m.pool, m.err = measure(ctx, name)
 			m.at, m.releases = time.Now(), releases
 		}
 		if ctx.Err() == nil && len(l.measured) < maxPools {

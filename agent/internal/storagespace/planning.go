@@ -12,7 +12,7 @@ import (
 func AddToHost(h *planner.Host, pools []Pool, diskSizes map[planner.VMID]map[string]int64) {
 	for i := range pools {
 		pool := &pools[i]
-		if pool.IsShared {
+		if pool.IsShared || pool.Unknown != "" {
 			continue
 		}
 		space, days := pool.describeForPlanner()

@@ -15,6 +15,9 @@ import (
 const (
 	// nearlyFullShare is the used share from which a pool is nearly full.
 	nearlyFullShare = 0.9
+	// A pool is full with less free space than both of these. File systems refuse writes before their last block.
+	fullFreeShare = 0.001
+	fullFreeBytes = 64 * units.MiB
 	// warningTime is how long before it is full a pool counts as filling.
 	warningTime = 14 * units.Day
 	// A verdict holds until these limits are passed, so that it does not flap.
@@ -37,6 +40,8 @@ type Pool struct {
 	// VMs are those of this host whose size is known, the fastest-growing first, and then the largest.
 	VMs    []VM
 	ReadAt time.Time
+	// Unknown is set if it has no recent figures.
+	Unknown platform.SpaceCause
 }
 
 // Space is the data or the metadata of a pool, in bytes.
@@ -54,6 +59,7 @@ type Space struct {
 type Verdict struct {
 	IsNearlyFull bool `json:"nearly_full,omitempty"`
 	IsFilling    bool `json:"filling,omitempty"` // within warningTime
+	IsFull       bool `json:"full,omitempty"`
 }
 
 // VM is what one VM takes of a pool.
@@ -72,6 +78,7 @@ func (p *Pool) NeedsSpace() bool {
 func (s *Space) judgeAfter(previous Verdict) Verdict {
 	share := float64(s.Used) / float64(s.Capacity)
 	return Verdict{
+		IsFull:       1-share < fullFreeShare && s.Capacity-s.Used < fullFreeBytes,
 		IsNearlyFull: share >= nearlyFullShare || previous.IsNearlyFull && share >= clearShare,
 		IsFilling:    s.FullIn > 0 && (s.FullIn <= warningTime || previous.IsFilling && s.FullIn <= clearTime),
 	}

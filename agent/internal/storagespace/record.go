@@ -24,6 +24,7 @@ type record struct {
 	Data      spaceRecord       `json:"data"`
 	Metadata  spaceRecord       `json:"metadata,omitzero"`
 	VMs       map[string]series `json:"vms,omitempty"`
+	Estimate  capacityFilter    `json:"estimate,omitzero"`
 
 	latest Pool
 }
@@ -47,7 +48,8 @@ func (r *record) addReading(now time.Time, in *reading) {
 			departed = append(departed, sizes)
 		}
 	}
-	pool.Data = r.Data.addUse(current, in.Capacity, in.Used, departed)
+	pool.Data = r.Data.addUse(current, r.Estimate.filterCapacity(now, in), in.Used, departed)
+	pool.Data.IsFull = pool.Data.IsFull || in.IsFull
 	if in.MetadataCapacity > 0 {
 		pool.Metadata = r.Metadata.addUse(current, in.MetadataCapacity, in.MetadataUsed, nil)
 	}

@@ -21,6 +21,7 @@ func Describe(pools []Pool, host string, findVMName func(id string) string) []ap
 	var out []api.StoragePool
 	for _, p := range pools {
 		pool := api.StoragePool{Name: p.Name, IsShared: p.IsShared, IsThick: p.IsThick, StaleBytes: p.StaleBytes, Data: describeSpace(p.Data)}
+		pool.Unknown = api.SpaceCause(p.Unknown)
 		if p.Metadata.Capacity > 0 {
 			pool.Metadata = new(describeSpace(p.Metadata))
 		}
@@ -36,6 +37,7 @@ func Describe(pools []Pool, host string, findVMName func(id string) string) []ap
 
 func describeSpace(s Space) api.StorageSpace {
 	out := api.StorageSpace{CapacityBytes: s.Capacity, UsedBytes: s.Used, FullInS: int64(s.FullIn.Seconds()), IsLow: s.Verdict != Verdict{}}
+	out.IsFull = s.IsFull
 	if s.HasHistory {
 		out.GrowthBytesPerDay = new(int64(s.Growth.PerDay))
 		out.SlowestBytesPerDay, out.FastestBytesPerDay = int64(s.Growth.Low), int64(s.Growth.High)
@@ -47,7 +49,10 @@ func describeSpace(s Space) api.StorageSpace {
 // is listed once, with the VMs of all hosts. No host can hide the warning of another.
 func Merge(all []api.StoragePool, host string, reported []api.StoragePool) []api.StoragePool {
 	for _, pool := range reported[:min(len(reported), maxPools)] {
-		if !isValid(&pool.Data) || pool.Metadata != nil && !isValid(pool.Metadata) {
+		if pool.Unknown != "" {
+			cause := api.SpaceCause(hostcall.CleanText(string(pool.Unknown), maxNameBytes))
+			pool = api.StoragePool{Name: pool.Name, IsShared: pool.IsShared, Unknown: cause}
+		} else if !isValid(&pool.Data) || pool.Metadata != nil && !isValid(pool.Metadata) {
 			continue
 		}
 		pool.Name = hostcall.CleanText(pool.Name, maxNameBytes)
@@ -64,7 +69,7 @@ func Merge(all []api.StoragePool, host string, reported []api.StoragePool) []api
 		} else {
 			all = slices.Insert(all, i, pool)
 		}
-		if tellsMore(&pool.Data, &all[i].Data) {
+		if all[i].Unknown != "" || tellsMore(&pool.Data, &all[i].Data) {
 			all[i] = pool
 		}
 		all[i].GrowingVMs = selectFastest(vms)
@@ -73,11 +78,17 @@ func Merge(all []api.StoragePool, host string, reported []api.StoragePool) []api
 }
 
 func isValid(s *api.StorageSpace) bool {
+	if s.IsFull && !s.IsLow {
+		return false
+	}
 	return s.CapacityBytes > 0 && s.UsedBytes >= 0 && s.FullInS >= 0 && (s.GrowthBytesPerDay == nil || *s.GrowthBytesPerDay >= 0)
 }
 
-// tellsMore prefers a warning, and then a known trend: a host may have joined recently.
+// tellsMore prefers a full pool, then a warning, and then a known trend: a host may have joined recently.
 func tellsMore(a, b *api.StorageSpace) bool {
+	if a.IsFull != b.IsFull {
+		return a.IsFull
+	}
 	if a.IsLow != b.IsLow {
 		return a.IsLow
 	}

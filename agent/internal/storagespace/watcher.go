@@ -71,12 +71,24 @@ func (w *Watcher) Observe(now time.Time, pools []platform.StoragePool) {
 			current = append(current, pool)
 		}
 	}
+	current = appendUnknown(current, pools)
 	slices.SortStableFunc(current, func(a, b Pool) int { return cmp.Compare(a.Name, b.Name) })
 	w.pools.Store(&current)
 	if now.Sub(w.savedAt) >= saveInterval {
 		w.savedAt = now
 		w.Save()
 	}
+}
+
+// appendUnknown adds the pools that could not be read, unless they still have recent figures.
+func appendUnknown(current []Pool, pools []platform.StoragePool) []Pool {
+	for _, pool := range pools {
+		isListed := slices.ContainsFunc(current, func(p Pool) bool { return p.Name == pool.Name || slices.Contains(p.Locations, pool.Location) })
+		if pool.Unknown != "" && !isListed && len(current) < maxPools {
+			current = append(current, Pool{Name: pool.Name, IsShared: pool.IsShared, Unknown: pool.Unknown})
+		}
+	}
+	return current
 }
 
 // takeRecord removes and returns the record that has one of the locations, or returns a new one.

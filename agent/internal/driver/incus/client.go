@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/support/blockdev"
+	"headroom/agent/internal/support/keylock"
 )
 
 const (
@@ -58,6 +60,8 @@ type Manager struct {
 	counters managed.Poller[managed.Counters]
 	space    spaceMeter
 	locator  blockdev.Locator
+	// storageCalls has those that may wait for storage, by pool or directory.
+	storageCalls keylock.Set
 	// parents has a *rest.Cache[string] for each network that has a parent.
 	parents sync.Map
 	// backedUp has the references of VMs that CheckMigration has found with backups, and when.
@@ -100,13 +104,27 @@ func (m *Manager) Connected() (bool, error) {
 
 // callAPI sends a request, and returns what its answer has under "metadata".
 func callAPI[T any](ctx context.Context, m *Manager, method, path, body string) (T, error) {
+	return decodeAnswer[T](m.client.Call(ctx, method, path, http.Header{"Content-Type": {"application/json"}}, body))
+}
+
+// getFromPool is getFromAPI for a request that reaches a storage pool. incusd works on it even after its client has left.
+// So it stays open after the timeout, and no other one for that pool is sent until it is answered.
+func getFromPool[T any](ctx context.Context, m *Manager, pool, suffix string) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, rest.Timeout)
+	defer cancel()
+	return keylock.Run(ctx, &m.storageCalls, pool, func() (T, error) {
+		path := "/1.0/storage-pools/" + url.PathEscape(pool) + suffix
+		return decodeAnswer[T](m.client.CallWithoutTimeout(context.WithoutCancel(ctx), http.MethodGet, path, nil, ""))
+	})
+}
+
+func decodeAnswer[T any](answer rest.Answer, err error) (T, error) {
 	var reply struct {
 		Type      string `json:"type"`
 		Error     string `json:"error"`
 		ErrorCode int    `json:"error_code"`
 		Metadata  T      `json:"metadata"`
 	}
-	answer, err := m.client.Call(ctx, method, path, http.Header{"Content-Type": {"application/json"}}, body)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return reply.Metadata, fmt.Errorf("%w; run usermod -aG incus-admin headroom, and restart the agent", err)

@@ -122,7 +122,7 @@ func (m *Manager) MeasurePool(ctx context.Context, name string) (safety.Pool, er
 	if pool.Name == "" {
 		return safety.Pool{}, fmt.Errorf("this member has not listed the pool: if it is new, try again in %s", clusterAge)
 	}
-	usage, err := getFromAPI[struct{ Space struct{ Total, Used int64 } }](ctx, m, "/1.0/storage-pools/"+url.PathEscape(name)+"/resources")
+	usage, err := getFromPool[struct{ Space struct{ Total, Used int64 } }](ctx, m, name, "/resources")
 	isThick := pool.Driver == "lvm" && !isTrue(cmp.Or(pool.Config["lvm.use_thinpool"], "true"))
 	return safety.Pool{Free: usage.Space.Total - usage.Space.Used, Capacity: usage.Space.Total, IsThick: isThick}, err
 }

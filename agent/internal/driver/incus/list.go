@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver/local"
+	"headroom/agent/internal/support/keylock"
 	"headroom/agent/platform"
 )
 
@@ -24,7 +25,8 @@ const (
 	// settleTime is how long after a change the whole list is fetched. The files change before Incus says so.
 	settleTime = 30 * time.Second
 	// calmCalls is how many instances are asked about in place of one list.
-	calmCalls = 2
+	calmCalls     = 2
+	tracesTimeout = 2 * time.Second
 )
 
 // listing is the instances of this host, and what is being done in the cluster.
@@ -80,6 +82,13 @@ func (m *Manager) readTraces(running []platform.OtherGuest) (_ string, err error
 	return text.String(), err
 }
 
+// readTracesInTime keeps a pool that hangs from delaying the list: backup.yaml is on the instance's volume.
+func (m *Manager) readTracesInTime(ctx context.Context, running []platform.OtherGuest) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, tracesTimeout)
+	defer cancel()
+	return keylock.Run(ctx, &m.storageCalls, m.dataDir, func() (string, error) { return m.readTraces(running) })
+}
+
 // findGuests returns the guests that run on this host. The sockets of Incus 7 have a number in place of the VM's name, so
 // its VMs are found by their processes.
 func (m *Manager) findGuests() ([]platform.OtherGuest, error) {
@@ -100,7 +109,7 @@ func (m *Manager) findGuests() ([]platform.OtherGuest, error) {
 func (m *Manager) readList(ctx context.Context, c *cluster) (l listing, err error) {
 	last, errLast := m.list.Last()
 	found, errFound := m.findGuests()
-	traces, errTraces := m.readTraces(found)
+	traces, errTraces := m.readTracesInTime(ctx, found)
 	isArriving := slices.ContainsFunc(m.listOtherGuests(c, found), func(g platform.OtherGuest) bool {
 		_, err := os.Stat(filepath.Join(m.runDir, g.Name))
 		return g.Kind == platform.GuestUnseen && err == nil

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,9 +50,7 @@ func (m *Manager) StoragePools(ctx context.Context) (out []platform.StoragePool,
 				pool.VMBytes[volume.vm] = bytes
 			}
 		}
-		if pool.Capacity > 0 {
-			out = append(out, pool)
-		}
+		out = append(out, pool)
 	}
 	return out, err
 }
@@ -65,7 +64,13 @@ func (m *Manager) refreshPools(ctx context.Context, c *cluster) (failure error) 
 			failure = cmp.Or(failure, err)
 			pool = platform.StoragePool{Name: listed.Name, Location: listed.Name, IsShared: c.isShared(listed.Name),
 				IsThick: space.IsThick || listed.Driver == "lvmcluster", Capacity: space.Capacity, Used: space.Capacity - space.Free}
-			if err == nil && !pool.IsShared {
+			pool.IsEstimated = strings.HasPrefix(listed.Driver, "ceph")
+			switch {
+			case err != nil:
+				pool.Unknown = platform.SpaceNoAnswer
+			case pool.Capacity <= 0:
+				pool.Unknown = platform.SpaceNotReported
+			case !pool.IsShared:
 				m.locatePool(ctx, c, &pool)
 			}
 		}
@@ -108,7 +113,7 @@ func (m *Manager) refreshVolumes(ctx context.Context, c *cluster) {
 	for i, volume := range volumes {
 		bytes, isKnown := m.space.volumes[volume]
 		if !isKnown || i == m.space.turn%len(volumes) {
-			if state, err := getFromAPI[struct{ Usage struct{ Used int64 } }](ctx, m, volume.path); err == nil {
+			if state, err := getFromPool[struct{ Usage struct{ Used int64 } }](ctx, m, volume.pool, volume.path); err == nil {
 				bytes = state.Usage.Used
 			}
 		}
@@ -126,7 +131,7 @@ func (m *Manager) listRootVolumes(c *cluster) (volumes []rootVolume) {
 		}
 		for _, d := range in.Devices {
 			if pool := m.space.pools[d["pool"]]; d["path"] == "/" && pool.Capacity > 0 && !pool.IsShared {
-				path := "/1.0/storage-pools/" + url.PathEscape(pool.Name) + "/volumes/virtual-machine/" + url.PathEscape(in.Name)
+				path := "/volumes/virtual-machine/" + url.PathEscape(in.Name)
 				volumes = append(volumes, rootVolume{vm: idOf(in), pool: pool.Name, path: path + "/state?project=" + url.QueryEscape(in.Project)})
 			}
 		}

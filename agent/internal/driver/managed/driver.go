@@ -50,6 +50,9 @@ func Open(m Manager, a driver.Agent) (*Driver, error) {
 	d := &Driver{manager: m, agent: a, log: a.Logger.With("part", "migration"),
 		work: make(chan func(context.Context), maxWaiting), vanished: make(chan sighting, maxWaiting)}
 	d.ledger = safety.NewLedger(m.MeasurePool)
+	if estimator, ok := m.(PoolEstimator); ok {
+		d.ledger.Estimate = estimator.EstimatePool
+	}
 	d.info.Store(&platform.HostInfo{})
 	var err error
 	if d.records, err = loadRecords(a.Journal); err != nil {

@@ -13,6 +13,12 @@ import (
 
 var _ driver.SpaceReporter = (*Driver)(nil)
 
+// PoolEstimator is a Manager whose MeasurePool must not be polled.
+type PoolEstimator interface {
+	// EstimatePool returns recent figures, without making the manager contact any storage.
+	EstimatePool(ctx context.Context, name string) (safety.Pool, error)
+}
+
 // AddCopiedDisk gives a VM a disk that moves with it, into the pool of the same name.
 func AddCopiedDisk(dom *platform.Domain, disk platform.Disk, pool string, size int64) {
 	disk.Image = &platform.Image{Format: platform.FormatRaw, Size: size, Allocated: size}
@@ -66,7 +72,7 @@ func (d *Driver) reportSpace(ctx context.Context, need *planner.Need) ([]safety.
 // No manager can cancel the copy of a disk safely.
 func (d *Driver) warnOfFullPool(ctx context.Context, vm planner.VMID, space safety.SpaceNeed) bool {
 	for name := range space {
-		pool, err := d.manager.MeasurePool(ctx, name)
+		pool, err := d.ledger.Estimate(ctx, name)
 		if err == nil && pool.Spare() < 0 {
 			d.raiseAlarm(vm, fmt.Sprintf("only %s are free in %s, and its disks are still being copied there: "+
 				"free space now, because a full pool affects all its guests", safety.FormatBytes(pool.Free), name))

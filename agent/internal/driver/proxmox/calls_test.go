@@ -46,7 +46,7 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 	case strings.Contains(r.URL.Path, "/ha/status/"):
 		return fmt.Sprintf(`[{"type":"master","status":"a (active, now)"},
 			{"type":"service","sid":"vm:100","node":%q,"crm_state":%q,"request_state":"started"}]`, node, state)
-	case name == "storage":
+	case name == "storage", r.URL.RawQuery == "type=storage":
 		return storagesWithSpace
 	case name == "resources":
 		return fmt.Sprintf(`[{"vmid":100,"node":%q}]`, node)
@@ -67,4 +67,22 @@ func TestCallsStayWithinTheirLimit(t *testing.T) {
 		m := newNode(t, &fakeAPI{lasts: lasts})
 		return managedtest.Subject{Manager: m, Client: &m.client, From: "a", To: "b"}
 	})
+}
+
+// Before you add a route, read its handler: it must not activate a storage, nor send QEMU a command that reads an image.
+func TestPollingUsesOnlyAllowedRoutes(t *testing.T) {
+	open := func(t *testing.T) managedtest.Subject {
+		m := newNode(t, &fakeAPI{})
+		return managedtest.Subject{Manager: m, Client: &m.client}
+	}
+	managedtest.CheckPolledRoutes(t, open, "thin",
+		// These read the cluster file system, corosync, /proc or the RRD files.
+		`/cluster/(status|resources|options|replication|tasks|config/(nodes|qdevice)|ha/(status/current|rules|groups))`,
+		`/storage`,
+		`/nodes/a/qemu/\d+/(config|migrate|rrddata)`,
+		// These send query-blockstats, but not query-block. pvestatd sends the same commands.
+		`/nodes/a/qemu(/\d+/status/current)?`,
+		// See TestHungLVMOccupiesOneWorker.
+		`/nodes/a/disks/lvmthin`,
+	)
 }

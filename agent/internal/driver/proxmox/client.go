@@ -33,6 +33,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/support/blockdev"
+	"headroom/agent/internal/support/keylock"
 	"headroom/agent/platform"
 	"headroom/mesh/bounded"
 )
@@ -70,10 +71,10 @@ type Manager struct {
 	options       rest.Cache[options]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]
-	storages      rest.Cache[[]storage]
 	storageConfig rest.Cache[[]storage]
 	space         rest.Cache[[]platform.StoragePool]
-	thinPools     rest.Cache[[]thinPool]
+	thinPools     thinPoolList
+	statfsCalls   keylock.Set
 	readings      managed.Poller[readings]
 	locator       blockdev.Locator
 	// hasConntrack says for each node whether the state of a VM's firewall could move there at the last CheckMigration.

@@ -145,7 +145,7 @@ func (m *Manager) listLocalVolumes(ctx context.Context, dom *platform.Domain, co
 		}
 		name, _, _ := strings.Cut(volume, ":")
 		s, isVisible := m.findStorage(ctx, name)
-		if s.IsShared != 0 {
+		if s.isShared() {
 			continue
 		}
 		if !isVisible {

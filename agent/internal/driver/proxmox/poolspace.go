@@ -8,12 +8,21 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/internal/support/blockdev"
 	"headroom/agent/platform"
 )
 
-// spaceAge is how long the space of the storages is kept. Each request makes the node query all of them.
-const spaceAge = 110 * time.Second
+const (
+	// spaceAge is how long the space of the storages is kept.
+	spaceAge = 110 * time.Second
+	// thinRetryPause outlasts the five minutes for which a storage counts as available after pvestatd has begun to hang.
+	thinRetryPause = 10 * time.Minute
+)
+
+// thinPoolList is the last list of the thin pools. Only fetchSpace uses it.
+type thinPoolList struct {
+	pools  []thinPool
+	nextAt time.Time
+}
 
 // thinPool is a thin pool of LVM. Listing them needs only Sys.Audit.
 type thinPool struct {
@@ -23,7 +32,7 @@ type thinPool struct {
 	MetadataUsed number `json:"metadata_used"`
 }
 
-// StoragePools implements platform.StorageMeter for the storages that may hold disks of VMs.
+// StoragePools implements platform.StorageMeter for the storages that may hold disks of guests.
 func (m *Manager) StoragePools(ctx context.Context) ([]platform.StoragePool, error) {
 	if c, _ := m.cluster.Last(); c.node == "" {
 		return nil, nil // Domains reports the error
@@ -32,7 +41,7 @@ func (m *Manager) StoragePools(ctx context.Context) ([]platform.StoragePool, err
 }
 
 func (m *Manager) fetchSpace(ctx context.Context) (pools []platform.StoragePool, _ error) {
-	statuses, err := m.fetchStorages(ctx, m.storageStatusPath()+"?content=images")
+	statuses, err := m.readStorageStatus(ctx)
 	if err != nil || len(statuses) == 0 {
 		return nil, err
 	}
@@ -40,20 +49,24 @@ func (m *Manager) fetchSpace(ctx context.Context) (pools []platform.StoragePool,
 	if err != nil {
 		return nil, err
 	}
+	m.subtractReserved(ctx, statuses)
 	slices.SortFunc(statuses, func(a, b storage) int { return cmp.Compare(a.Name, b.Name) })
 	for _, status := range statuses {
-		if status.IsActive == 0 || status.Total <= 0 { // plain iSCSI has no size
-			continue
-		}
 		pool := platform.StoragePool{
-			Name:     string(status.Name),
-			Location: string(status.Name),
-			IsShared: status.IsShared != 0 || slices.Contains(sharedTypes, status.Type),
-			IsThick:  status.Type == "lvm",
-			Capacity: int64(status.Used + status.Free), // the total includes reserved blocks
-			Used:     int64(status.Used),
+			Name:        string(status.Name),
+			Location:    string(status.Name),
+			IsShared:    status.isShared(),
+			IsEstimated: status.Type == "rbd" || status.Type == "cephfs",
+			IsThick:     status.Type == "lvm",
+			Capacity:    int64(status.Used + status.Free), // the total includes reserved blocks
+			Used:        int64(status.Used),
 		}
-		if config, err := pickStorage(configs, pool.Name); err == nil && !pool.IsShared {
+		switch config, err := pickStorage(configs, pool.Name); {
+		case status.IsActive == 0:
+			pool.Unknown = platform.SpaceNoAnswer
+		case status.Total <= 0: // as for plain iSCSI
+			pool.Unknown = platform.SpaceNotReported
+		case err == nil && !pool.IsShared:
 			m.addLocalFacts(ctx, &pool, &config)
 		}
 		pools = append(pools, pool)
@@ -74,24 +87,13 @@ func (m *Manager) addLocalFacts(ctx context.Context, pool *platform.StoragePool,
 		}
 	case config.Path != "":
 		dir := filepath.Join(config.Path, cmp.Or(findOption(config.Directories, "images"), "images"))
-		fileSystem := m.locator.FindFileSystem(dir)
-		pool.Key = fileSystem.Key
+		pool.Key = m.locator.FindFileSystem(dir).Key
 		pool.Devices = m.locator.Locate(dir).Devices
-		if fileSystem.IsLocal {
-			pool.VMBytes = m.measureImages(dir)
-		}
 	}
 }
 
 func (m *Manager) addMetadata(ctx context.Context, pool *platform.StoragePool, config *storage) {
-	c, _ := m.cluster.Last()
-	all, err := m.thinPools.Get(ctx, spaceAge, func(ctx context.Context) ([]thinPool, error) {
-		return getFromAPI[[]thinPool](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/disks/lvmthin")
-	})
-	if err != nil { // a failure must not end a warning
-		all, _ = m.thinPools.Last()
-	}
-	for _, thin := range all {
+	for _, thin := range m.listThinPools(ctx) {
 		if thin.VolumeGroup == config.VolumeGroup && thin.Name == config.ThinPool {
 			pool.MetadataCapacity = int64(thin.MetadataSize)
 			pool.MetadataUsed = int64(thin.MetadataUsed)
@@ -99,16 +101,19 @@ func (m *Manager) addMetadata(ctx context.Context, pool *platform.StoragePool, c
 	}
 }
 
-// measureImages reads a storage's directory, because the API only lists volumes to a token that may change them.
-func (m *Manager) measureImages(dir string) map[string]int64 {
-	list, _ := m.list.Last()
-	sizes := map[string]int64{}
-	for i := range list.running {
-		g := &list.running[i]
-		files, _ := filepath.Glob(filepath.Join(m.root, dir, string(g.VMID), "vm-*")) // none after an error
-		if bytes := blockdev.SumAllocated(files); bytes > 0 {
-			sizes[g.id] = bytes
-		}
+// listThinPools makes pvedaemon run lvs, which is the only source for the use of metadata. It is called only while
+// pvestatd, which runs lvs too, reports a thin pool. So with the pause after a failure, at most one worker hangs in it.
+func (m *Manager) listThinPools(ctx context.Context) []thinPool {
+	list := &m.thinPools
+	if time.Now().Before(list.nextAt) {
+		return list.pools
 	}
-	return sizes
+	c, _ := m.cluster.Last()
+	pools, err := getFromAPI[[]thinPool](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/disks/lvmthin")
+	if err != nil {
+		list.nextAt = time.Now().Add(thinRetryPause)
+		return list.pools // a failure must not end a warning
+	}
+	*list = thinPoolList{pools: pools, nextAt: time.Now().Add(spaceAge / 2)}
+	return pools
 }

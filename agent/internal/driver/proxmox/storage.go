@@ -61,26 +61,39 @@ func pickStorage(all []storage, name string) (storage, error) {
 	return all[i], nil
 }
 
-func (m *Manager) storageStatusPath() string {
-	c, _ := m.cluster.Last()
-	return "/nodes/" + url.PathEscape(c.node) + "/storage"
-}
+func (s *storage) isShared() bool { return s.IsShared != 0 || slices.Contains(sharedTypes, s.Type) }
 
-// findStorage returns a recent status of a storage, if it is visible.
+// findStorage returns the configuration of a storage, if it is visible.
 func (m *Manager) findStorage(ctx context.Context, name string) (storage, bool) {
-	all, _ := m.storages.Get(ctx, storageAge, func(ctx context.Context) ([]storage, error) {
-		return m.fetchStorages(ctx, m.storageStatusPath())
-	})
+	all, _ := m.readStorageConfig(ctx, storageAge)
 	s, err := pickStorage(all, name)
 	return s, err == nil
 }
 
-// MeasurePool asks for the current status of one storage.
+// MeasurePool asks for the current status of one storage. One of pvedaemon's three workers then contacts every storage
+// with the given content, so only the reservation for a disk copy calls it.
 func (m *Manager) MeasurePool(ctx context.Context, name string) (safety.Pool, error) {
-	all, err := m.fetchStorages(ctx, m.storageStatusPath()+"?storage="+url.QueryEscape(name))
+	c, _ := m.cluster.Last()
+	query := url.Values{"storage": {name}, "content": {strings.Join(guestContent, ",")}}
+	all, err := m.fetchStorages(ctx, "/nodes/"+url.PathEscape(c.node)+"/storage?"+query.Encode())
 	if err != nil {
 		return safety.Pool{}, err
 	}
+	return describeSpace(all, name)
+}
+
+// EstimatePool implements managed.PoolEstimator.
+func (m *Manager) EstimatePool(ctx context.Context, name string) (safety.Pool, error) {
+	all, err := m.readStorageStatus(ctx)
+	if err != nil {
+		return safety.Pool{}, err
+	}
+	all = slices.DeleteFunc(all, func(s storage) bool { return string(s.Name) != name })
+	m.subtractReserved(ctx, all)
+	return describeSpace(all, name)
+}
+
+func describeSpace(all []storage, name string) (safety.Pool, error) {
 	s, err := pickStorage(all, name)
 	if err != nil {
 		return safety.Pool{}, err

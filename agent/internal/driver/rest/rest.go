@@ -39,6 +39,11 @@ type Answer struct {
 func (c *Client) Call(ctx context.Context, method, path string, header http.Header, body string) (Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+	return c.CallWithoutTimeout(ctx, method, path, header, body)
+}
+
+// CallWithoutTimeout is Call for a caller that must know when the manager has stopped working on a request.
+func (c *Client) CallWithoutTimeout(ctx context.Context, method, path string, header http.Header, body string) (Answer, error) {
 	request, err := http.NewRequestWithContext(ctx, method, c.URL+path, strings.NewReader(body))
 	if err != nil {
 		return Answer{}, err

@@ -32,3 +32,25 @@ func (s *Set) Lock(ctx context.Context, key string) (unlock func(), err error) {
 		}
 	}
 }
+
+// Run calls fn with the lock of a key, and waits for it until ctx ends. fn keeps the lock until it returns, so
+// at most one call is outstanding for each key, however long it hangs.
+func Run[T any](ctx context.Context, s *Set, key string, fn func() (T, error)) (T, error) {
+	var zero, value T
+	unlock, err := s.Lock(ctx, key)
+	if err != nil {
+		return zero, err
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer unlock()
+		value, err = fn()
+	}()
+	select {
+	case <-done:
+		return value, err
+	case <-ctx.Done():
+		return zero, context.Cause(ctx)
+	}
+}

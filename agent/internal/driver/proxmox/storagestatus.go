@@ -1,0 +1,77 @@
+package proxmox
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"headroom/agent/internal/support/keylock"
+)
+
+// statfsTimeout leaves a probe the time to answer.
+const statfsTimeout = 500 * time.Millisecond
+
+// guestContent are the content types for the disks of VMs and of containers.
+var guestContent = []string{"images", "rootdir"}
+
+// storageResource is what pvestatd has last published of a storage. It does so every ten seconds, unless it hangs.
+type storageResource struct {
+	Name     word   `json:"storage"`
+	Node     word   `json:"node"`
+	Type     string `json:"plugintype"`
+	Content  string `json:"content"`
+	Status   string `json:"status"`
+	IsShared number `json:"shared"`
+	Used     number `json:"disk"`
+	Total    number `json:"maxdisk"`
+}
+
+const storageAvailable = "available"
+
+// readStorageStatus returns this node's storages for guests. Proxmox VE answers from memory.
+func (m *Manager) readStorageStatus(ctx context.Context) (statuses []storage, _ error) {
+	c, _ := m.cluster.Last()
+	all, err := getFromAPI[[]storageResource](ctx, m, "/cluster/resources?type=storage")
+	for _, r := range all {
+		holdsGuests := slices.ContainsFunc(strings.Split(r.Content, ","), func(kind string) bool { return slices.Contains(guestContent, kind) })
+		if string(r.Node) != c.node || !holdsGuests {
+			continue
+		}
+		status := storage{Name: r.Name, Type: r.Type, IsShared: r.IsShared, Total: r.Total, Used: r.Used, Free: r.Total - r.Used}
+		if r.Status == storageAvailable {
+			status.IsActive = 1
+		}
+		statuses = append(statuses, status)
+	}
+	return statuses, err
+}
+
+// subtractReserved corrects the free space of file systems by their reserved blocks, which pvestatd does not publish.
+func (m *Manager) subtractReserved(ctx context.Context, statuses []storage) {
+	configs, _ := m.readStorageConfig(ctx, layoutAge) // without it, no path is known
+	for i := range statuses {
+		status := &statuses[i]
+		config, _ := pickStorage(configs, string(status.Name))
+		if config.Path == "" || status.IsActive == 0 {
+			continue
+		}
+		stat, err := m.statFileSystem(ctx, config.Path)
+		blockBytes := number(stat.Frsize)
+		if err == nil && number(stat.Blocks)*blockBytes == status.Total { // otherwise the agent sees another file system
+			status.Free = min(status.Free, number(stat.Bavail)*blockBytes)
+		}
+	}
+}
+
+func (m *Manager) statFileSystem(ctx context.Context, dir string) (unix.Statfs_t, error) {
+	ctx, cancel := context.WithTimeout(ctx, statfsTimeout)
+	defer cancel()
+	return keylock.Run(ctx, &m.statfsCalls, dir, func() (stat unix.Statfs_t, err error) {
+		err = unix.Statfs(filepath.Join(m.root, dir), &stat)
+		return stat, err
+	})
+}
