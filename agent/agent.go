@@ -33,6 +33,7 @@ import (
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/internal/maintenance/returns"
+	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/storagespace"
@@ -116,6 +117,7 @@ type Agent struct {
 	returner       *returns.Returner
 	advisor        *advisor.Advisor
 	power          *power.Service
+	shutdown       *shutdown.Judge
 	gate           *admission.Gate
 	health         *health.Monitor
 	storage        *storagespace.Watcher
@@ -209,6 +211,7 @@ func New(o Options) (*Agent, error) {
 	traits := a.driver.Traits()
 	a.isManaged, a.canPace = traits.IsManaged, traits.CanPace
 	a.offline = a.newOfflineService()
+	a.shutdown = a.newShutdownJudge()
 	if err := a.openServices(); err != nil {
 		return nil, err
 	}
@@ -399,7 +402,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.commands, Decisions: a.decisions, Migrations: a.migrations,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
-		BootID:           a.readBootID(),
+		BootID: a.readBootID(), Shutdown: a.shutdown,
 		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, ListStorage: a.describeStorage,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.historyQueries,
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged,

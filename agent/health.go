@@ -198,6 +198,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		count, _ := a.failover.CountUnprotected() // 0 while it is unknown
 		facts.UnprotectedVMs = count.Short
 	}
+	facts.Ceph = a.shutdown.DescribeCeph()
 	if r := a.failover.LatestRunway(); r != nil && r.State == api.RunwayEnds && time.Until(r.Trends[0].EndsAt) < shortRunway {
 		facts.ShortRunway = "at the present growth, " + r.Trends[0].DescribeEnd()
 	}

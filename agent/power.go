@@ -47,8 +47,7 @@ func (a *Agent) openPower() error {
 		Config:      func() config.Power { return a.config().Power },
 		Host:        func() planner.Host { return a.currentView().Host },
 		Risk:        func() planner.CoreSeconds { return a.view.Load().Risk },
-		WhyStaysOn:  a.whyStaysOn,
-		SpareVotes:  func() *int { return a.hostInfo().SpareVotes },
+		Shutdown:    a.shutdown,
 		AwaitLeases: a.driver.AwaitLeases,
 		Alarm:       func(text string) { a.raiseAlarm("", text) },
 		VMPIDs: func() (pids []int) {
@@ -62,19 +61,8 @@ func (a *Agent) openPower() error {
 	return err
 }
 
-// whyStaysOn says what the platform has against switching this host off; empty: nothing.
-func (a *Agent) whyStaysOn() string {
-	for _, g := range a.view.Load().OtherGuests {
-		if g.Runs() {
-			return "it runs " + g.Name + ", which headroom does not move"
-		}
-	}
-	return a.hostInfo().WhyStaysOn
-}
-
-// addVoterState tells the peers whether the platform's quorum can rely on this host.
+// addVoterState tells the peers whether the platform's quorum and Ceph can rely on this host.
 func (a *Agent) addVoterState(tags *mesh.Tags) {
-	info := a.hostInfo()
-	tags.LacksArbiter = info.LacksArbiter
-	tags.IsRebootPending = info.SpareVotes != nil && a.power.FindPendingReboot() != ""
+	tags.LacksArbiter = a.hostInfo().LacksArbiter
+	tags.IsRebootPending = a.shutdown.IsReliedOn() && a.power.FindPendingReboot() != ""
 }

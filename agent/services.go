@@ -32,7 +32,7 @@ import (
 // openServices makes the services for capacity and maintenance.
 func (a *Agent) openServices() (err error) {
 	round := a.config().Planner.Round.Duration
-	own := &ownreport.Builder{Policy: a.policy, DescribePower: func() *room.Power { return a.power.DescribeForReport() }}
+	own := &ownreport.Builder{Policy: a.policy, Shutdown: a.shutdown, DescribePower: func() *room.Power { return a.power.DescribeForReport() }}
 	a.zones = &zones.Watcher{Zone: a.config().Mesh.Zone, Round: round, View: viewReader{a}, Cluster: a.cluster}
 	a.surveyor = survey.New(survey.Options{
 		ID: a.opts.ID, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts, Own: own,
@@ -84,6 +84,7 @@ func (a *Agent) runServices(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { a.failover.Run(ctx) })
 	wg.Go(func() { a.drainer.Run(ctx) })
+	wg.Go(func() { a.shutdown.WatchCeph(ctx) })
 	wg.Go(func() { a.returner.Run(ctx) })
 	wg.Go(func() { a.zones.Run(ctx) })
 	wg.Go(func() { a.watchStorage(ctx) })

@@ -36,8 +36,10 @@ type Drain struct {
 	// AwaitedHosts are being woken, because the quorum needs their votes while this host is offline.
 	// The names are separated by commas, so that a Drain stays comparable.
 	AwaitedHosts string `json:"awaited_hosts,omitempty"`
-	// Quorum says whether the host may go offline.
+	// Quorum says whether the platform's quorum can do without the host.
 	Quorum QuorumCheck `json:"quorum,omitzero"`
+	// Shutdown says whether the host may go offline. It is only present on request, and never from agents of earlier releases.
+	Shutdown *ShutdownVerdict `json:"shutdown,omitempty"`
 	// LostVMs have died during their migrations or while they waited for them, so the drain has failed. The names are separated by commas.
 	// Repeating the request for the drain clears them.
 	LostVMs string `json:"lost_vms,omitempty"`
@@ -171,9 +173,11 @@ func confirmDrain(ctx context.Context, s OrderSource, state Drain) Drain {
 var commandRoutes = []route{{
 	pattern: "GET /drain", access: forReaders,
 	id: "drainState", summary: "Whether this host is being drained, and the progress",
-	handler: answerRequest(func(s OrderSource, r *http.Request) (Drain, error) {
-		return confirmDrain(r.Context(), s, s.Drain()), nil
-	}),
+	parameters: []parameter{
+		{name: "shutdown", description: "also check whether the host may go offline, now or only if it is empty", schema: "type: string, enum: [now, empty]"},
+	},
+	failures: []int{400},
+	handler:  answerRequest(answerDrainState),
 }, {
 	pattern: "PUT /drain", access: forOperators, audit: "drain",
 	id: "drain", summary: "Drain this host: move its VMs away and accept none, until the drain is ended",

@@ -50,7 +50,10 @@ type DrainPlan struct {
 	During []string `json:"during,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.
 	Others *OtherGuests `json:"others,omitempty"`
-	// Quorum says whether the host may go offline now. It does not affect Fits.
+	// Shutdown says whether the host may go offline now. It does not affect Fits. It is missing for a planned drain,
+	// and from agents of earlier releases.
+	Shutdown *ShutdownVerdict `json:"shutdown,omitempty"`
+	// Quorum is the part of that verdict which concerns the platform's quorum.
 	Quorum QuorumCheck `json:"quorum,omitzero"`
 	Notes  []string    `json:"notes,omitempty"` // the assumptions behind the result
 }

@@ -370,6 +370,15 @@ paths:
       x-access: operators
     get:
       operationId: drainState
+      parameters:
+      - description: also check whether the host may go offline, now or only if it is empty
+        in: query
+        name: shutdown
+        schema:
+          enum:
+          - now
+          - empty
+          type: string
       responses:
         "200":
           content:
@@ -377,6 +386,8 @@ paths:
               schema:
                 $ref: '#/components/schemas/Drain'
           description: OK
+        "400":
+          $ref: '#/components/responses/Error'
       summary: Whether this host is being drained, and the progress
       x-access: readers
     put:
@@ -2540,7 +2551,11 @@ components:
         quorum:
           allOf:
           - $ref: '#/components/schemas/QuorumCheck'
-          description: quorum says whether the host may go offline.
+          description: quorum says whether the platform's quorum can do without the host.
+        shutdown:
+          allOf:
+          - $ref: '#/components/schemas/ShutdownVerdict'
+          description: shutdown says whether the host may go offline. It is only present on request, and never from agents of earlier releases.
         lost_vms:
           description: lost_vms have died during their migrations or while they waited for them, so the drain has failed. The names are separated by commas. Repeating the request for the drain clears them.
           type: string
@@ -2667,10 +2682,14 @@ components:
           allOf:
           - $ref: '#/components/schemas/OtherGuests'
           description: 'others are the guests that a drain does not move; nil: there are none.'
+        shutdown:
+          allOf:
+          - $ref: '#/components/schemas/ShutdownVerdict'
+          description: shutdown says whether the host may go offline now. It does not affect fits. It is missing for a planned drain, and from agents of earlier releases.
         quorum:
           allOf:
           - $ref: '#/components/schemas/QuorumCheck'
-          description: quorum says whether the host may go offline now. It does not affect fits.
+          description: quorum is the part of that verdict which concerns the platform's quorum.
         notes:
           description: the assumptions behind the result
           items:
@@ -4088,6 +4107,17 @@ components:
       - predicted_core_seconds
       - avoided_core_seconds
       - contention_core_seconds
+      type: object
+    NeededHost:
+      description: NeededHost is a host that must not be powered off.
+      properties:
+        name:
+          type: string
+        reason:
+          type: string
+      required:
+      - name
+      - reason
       type: object
     Neighbour:
       description: Neighbour compares what a VM used of a resource with what is usual for it.
@@ -5635,6 +5665,47 @@ components:
       - mean
       - peak
       type: object
+    ShutdownObstacle:
+      description: ShutdownObstacle is one reason for a host to stay online.
+      properties:
+        cause:
+          enum:
+          - guests
+          - quorum
+          - storage
+          - platform
+          type: string
+        risk:
+          description: risk is "harmful" if guests are known to suffer, "degraded" if the cluster lacks its usual redundancy, and "unknown" if the agent has no means to find out.
+          enum:
+          - harmful
+          - degraded
+          - unknown
+          type: string
+        text:
+          type: string
+        remedy:
+          type: string
+      required:
+      - cause
+      - risk
+      - text
+      type: object
+    ShutdownVerdict:
+      description: ShutdownVerdict says whether a host may go offline now. Without obstacles it may.
+      properties:
+        obstacles:
+          items:
+            $ref: '#/components/schemas/ShutdownObstacle'
+          type: array
+        ceph_daemons:
+          description: ceph_daemons run on the host, such as "osd.3". The list is empty unless Ceph has answered.
+          items:
+            type: string
+          type: array
+      required:
+      - obstacles
+      type: object
     Silence:
       description: Silence keeps matching problems from notifying and alerting. They stay listed. Code, Host and Subject identify it.
       properties:
@@ -5959,6 +6030,11 @@ components:
           description: asleep are off already. The other fields leave them out.
           items:
             type: string
+          type: array
+        needed:
+          description: needed must stay on whatever their load is, for example because they serve storage.
+          items:
+            $ref: '#/components/schemas/NeededHost'
           type: array
       required:
       - always

@@ -135,6 +135,9 @@ func (p DrainPlan) Explain() (sentences []string) {
 	for _, why := range p.Frozen {
 		sentences = append(sentences, "No VM would leave at the moment: "+why+".")
 	}
+	if p.Shutdown != nil {
+		return slices.Concat(sentences, p.Shutdown.Without(NeededByGuests).Explain(), p.Notes)
+	}
 	return slices.Concat(sentences, p.Quorum.Explain(), p.Notes)
 }
 

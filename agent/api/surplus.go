@@ -2,6 +2,8 @@ package api
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,6 +22,14 @@ type Surplus struct {
 	Limit string `json:"limit"`
 	// Asleep are off already. The other fields leave them out.
 	Asleep []string `json:"asleep,omitempty"`
+	// Needed must stay on whatever their load is, for example because they serve storage.
+	Needed []NeededHost `json:"needed,omitempty"`
+}
+
+// NeededHost is a host that must not be powered off.
+type NeededHost struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
 }
 
 // Explain says in whole sentences which hosts could be off. With idleWatts above 0 it gives the energy too.
@@ -29,7 +39,7 @@ func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 		beside = " in addition to " + strings.Join(s.Asleep, ", ") + " (asleep)"
 	}
 	if s.HostHours == 0 {
-		return []string{"No host could be powered off" + beside + ": " + s.describeLimit() + "."}
+		return append([]string{"No host could be powered off" + beside + ": " + s.describeLimit() + "."}, s.explainNeeded()...)
 	}
 	if len(s.Always) > 0 {
 		sentences = append(sentences, "The cluster could do without "+strings.Join(s.Always, ", ")+beside+" all week.")
@@ -43,8 +53,9 @@ func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 	if idleWatts > 0 {
 		saved += fmt.Sprintf(" and %.0f kWh", s.HostHours*idleWatts/1000)
 	}
-	return append(sentences, "That would save "+saved+" a week, while keeping N+1. The others stay on: "+s.describeLimit()+".",
-		"Before you power a host off, drain it, and check that it is not needed for storage or for a quorum.",
+	sentences = append(sentences, "That would save "+saved+" a week, while keeping N+1. The others stay on: "+s.describeLimit()+".")
+	sentences = append(sentences, s.explainNeeded()...)
+	return append(sentences, "Before you power a host off, run `headroom drain --wait` on it, which also checks storage and the quorum.",
 		"Hosts can also sleep and wake automatically: see `headroom power --help`.")
 }
 
@@ -60,6 +71,22 @@ func (c Capacity) ExplainSurplus(idleWatts float64) []string {
 	return sentences
 }
 
+// explainNeeded names the hosts with the same reason together.
+func (s Surplus) explainNeeded() (sentences []string) {
+	hostsByReason := map[string][]string{}
+	for _, host := range s.Needed {
+		hostsByReason[host.Reason] = append(hostsByReason[host.Reason], host.Name)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(hostsByReason)) {
+		subject := strings.Join(hostsByReason[reason], ", ")
+		if len(hostsByReason[reason]) > 1 {
+			subject = "Each of " + subject
+		}
+		sentences = append(sentences, subject+" must stay on: "+reason+".")
+	}
+	return sentences
+}
+
 func (s Surplus) describeLimit() string {
 	switch s.Limit {
 	case "":
@@ -67,6 +94,9 @@ func (s Surplus) describeLimit() string {
 	case "hosts":
 		return "N+1 requires at least two hosts"
 	case "rules":
+		if len(s.Needed) > 0 {
+			return "they are needed for more than their capacity"
+		}
 		return "rules, reservations or guests that cannot move need them"
 	}
 	return "after the failure of one more host, the rest would be short of " + s.Limit

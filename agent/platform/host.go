@@ -16,6 +16,8 @@ type HostInfo struct {
 	SpareVotes *int
 	// LacksArbiter is true if the quorum has an arbiter, such as a QDevice, whose vote this host does not get.
 	LacksArbiter bool
+	// GuestsRunWithoutQuorum is true if a lost quorum only stops the management of guests, and fences no host.
+	GuestsRunWithoutQuorum bool
 
 	// DrainAdvice is what the operator of a drain must also do on the platform; empty: nothing.
 	DrainAdvice string

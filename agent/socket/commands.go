@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/maintenance/drain"
+	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/orders"
 	"headroom/planner"
 )
@@ -34,7 +35,7 @@ func (s *Source) Drain() api.Drain {
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: request.Reason, WithDisks: request.WithDisks, Known: v.HasVMs,
 		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
-		Advice: v.DrainAdvice, Quorum: s.checkQuorum()}
+		Advice: v.DrainAdvice, Quorum: s.checkQuorum(true)}
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.drainer != nil {
 		begins := s.drainer.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
@@ -71,11 +72,40 @@ func (s *Source) ConfirmDrain(ctx context.Context, state api.Drain) api.Drain {
 		return state
 	}
 	if !s.awaitInventory(ctx, confirmTimeout) {
-		state.Known = false
-		state.Note = "the platform has not confirmed that no guest is left"
-		return state
+		return markUnconfirmed(state)
 	}
 	return s.Drain()
+}
+
+func markUnconfirmed(state api.Drain) api.Drain {
+	state.Known = false
+	state.Note = shutdown.UnconfirmedGuests
+	return state
+}
+
+// CheckShutdown returns the confirmed state of the drain, with the verdict on whether the host may go offline.
+func (s *Source) CheckShutdown(ctx context.Context) api.Drain {
+	if s.opts.Shutdown == nil {
+		return s.ConfirmDrain(ctx, s.Drain())
+	}
+	var isConfirmed bool
+	verdict := s.opts.Shutdown.JudgeReboot(ctx, func() bool {
+		isConfirmed = s.awaitInventory(ctx, confirmTimeout)
+		return isConfirmed
+	})
+	state := s.Drain()
+	state.Shutdown = &verdict
+	if !isConfirmed {
+		return markUnconfirmed(state)
+	}
+	return state
+}
+
+func (s *Source) checkQuorum(isConfirmed bool) api.QuorumCheck {
+	if s.opts.Shutdown == nil {
+		return api.QuorumCheck{}
+	}
+	return s.opts.Shutdown.CheckQuorum(isConfirmed)
 }
 
 // SetDrain orders this host to be drained, or takes the order back.
@@ -128,17 +158,37 @@ var _ api.MaintenanceSource = (*Source)(nil)
 
 // PreviewDrain says what an order to drain this host would do.
 func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
-	requestedAt := time.Now()
-	check := s.confirmQuorum(ctx)
-	if s.opts.RequestInventory != nil && !api.IsReadOnly(ctx) && !s.opts.View().ListedAt.After(requestedAt) {
-		s.awaitInventory(ctx, refreshTimeout) // a migration looks at its VM anew, and no event reports a changed file
+	var isConfirmed bool
+	refreshView := func() bool {
+		isConfirmed = s.refreshForPreview(ctx)
+		return isConfirmed
+	}
+	var verdict *api.ShutdownVerdict
+	if s.opts.Shutdown != nil && r.EmptyBy == nil {
+		verdict = new(s.opts.Shutdown.JudgeReboot(ctx, refreshView))
+	} else {
+		refreshView()
 	}
 	plan, err := s.drainer.PreviewDrain(ctx, r)
-	plan.Quorum = check
+	plan.Shutdown = verdict
+	plan.Quorum = s.checkQuorum(isConfirmed)
 	if len(plan.Repair) > 0 && s.opts.Advisor != nil {
 		s.opts.Advisor.RememberRepair(plan.Repair)
 	}
 	return plan, err
+}
+
+// refreshForPreview returns false if the platform has not answered in time.
+func (s *Source) refreshForPreview(ctx context.Context) bool {
+	switch {
+	case s.opts.RequestInventory == nil:
+		return true
+	case s.opts.View().SpareVotes != nil: // a driver caches the votes
+		return s.awaitInventory(ctx, confirmTimeout)
+	case api.IsReadOnly(ctx):
+		return true
+	}
+	return s.awaitInventory(ctx, refreshTimeout) // a migration looks at its VM anew, and no event reports a changed file
 }
 
 // ApproveReturn lets the VMs of a host return to it whatever their mode is.

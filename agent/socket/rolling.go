@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -10,7 +9,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
-	"headroom/agent/internal/cluster/quorum"
 	"headroom/agent/units"
 )
 
@@ -78,22 +76,4 @@ func (s *Source) describeReboot() *api.RebootStatus {
 		return nil
 	}
 	return &api.RebootStatus{Pending: s.opts.Power.FindPendingReboot()}
-}
-
-// checkQuorum says whether this host may reboot, as of the last inventory.
-func (s *Source) checkQuorum() api.QuorumCheck {
-	if s.hosts == nil {
-		return api.QuorumCheck{}
-	}
-	host := s.opts.View()
-	verdict := quorum.Check(host.SpareVotes, s.hosts.ListLivePeers(), quorum.NoMargin)
-	return api.QuorumCheck{Checked: true, Risk: verdict.Reason, LacksArbiter: host.LacksArbiter}
-}
-
-// confirmQuorum asks the platform for the votes first, because a driver caches them.
-func (s *Source) confirmQuorum(ctx context.Context) api.QuorumCheck {
-	if s.opts.View().SpareVotes != nil && !s.awaitInventory(ctx, confirmTimeout) {
-		return api.QuorumCheck{Checked: true, Risk: "the platform has not confirmed the votes of its quorum"}
-	}
-	return s.checkQuorum()
 }

@@ -20,6 +20,7 @@ import (
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/internal/maintenance/returns"
+	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
@@ -111,6 +112,7 @@ type Options struct {
 	Lookback   *queries.Service     // nil: questions about the cluster's history are refused
 	Advisor    *advisor.Advisor     // nil: there is no plan for the cluster, and approved advice is a manual migration
 	Power      *power.Service       // nil: no host sleeps
+	Shutdown   *shutdown.Judge      // nil: there is no verdict on going offline; it needs RequestInventory
 
 	// View returns what the agent knows now.
 	View func() View

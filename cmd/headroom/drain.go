@@ -28,6 +28,8 @@ type drainCmd struct {
 	dryRun  bool
 	lasts   time.Duration
 	at      momentValue
+
+	ignoreQuorum, ignoreStorage bool
 }
 
 const drainLong = `Move all VMs away from this host, for maintenance. The host accepts no VM until
@@ -60,7 +62,11 @@ treat it as unavailable for the duration of --for, but the drain lasts until you
 With --wait the command returns when the host is empty, or with exit code 5 if a VM is lost,
 or after --timeout. Unless you give that flag, only time without progress counts.
 Empty means that no guest runs, and with --offline that none is left. Guests that the drain
-does not move are listed with what to do about them.`
+does not move are listed with what to do about them.
+
+With --wait the exit code is also 5 if a reboot of the empty host is known to harm guests:
+the quorum needs its vote, or Ceph would stop serving I/O. Other risks, such as an NFS server
+on the host, are warnings. --dry-run shows both as warnings.`
 
 func (c *drainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -74,6 +80,8 @@ func (c *drainCmd) newCommand() *cobra.Command {
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	addDrainFlags(cmd.Flags(), &c.request)
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
+	cmd.Flags().BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "let --wait succeed although the quorum seems to need the host's vote")
+	cmd.Flags().BoolVar(&c.ignoreStorage, "ignore-storage", false, "let --wait succeed although guests depend on storage that the host serves")
 	cli.AddDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait; the host stays drained")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "show the plan without migrating anything")
 	cli.AddDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "expected duration of the maintenance; --dry-run also suggests the best time within a week")
@@ -104,15 +112,16 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
 	}
 	writeNotes(c.errOut, d.Quorum.Explain())
+	log := &drainLog{env: c.env, states: map[string]string{}}
 	if err == nil && c.wait {
-		warned := d.Quorum
-		d, err = c.waitUntilEmpty(cmd.Context(), cmd.Flags().Changed("timeout"))
-		if d.Quorum != warned {
-			writeNotes(c.errOut, d.Quorum.Explain())
-		}
+		d, err = c.waitUntilEmpty(cmd.Context(), log, cmd.Flags().Changed("timeout"))
 	}
 	if err == nil && c.wait && r.DeleteSource {
 		c.reportDeletions(cmd.Context(), "")
+		d, err = c.waitUntilEmpty(cmd.Context(), log, true) // the verdict has aged meanwhile
+	}
+	if err == nil && c.wait {
+		err = c.checkReboot(&d)
 	}
 	if err != nil {
 		return err
@@ -129,7 +138,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 }
 
 // waitUntilEmpty polls until the host is empty, and prints each change. Progress restarts a timeout that is not fixed.
-func (c *drainCmd) waitUntilEmpty(ctx context.Context, isTimeoutFixed bool) (api.Drain, error) {
+func (c *drainCmd) waitUntilEmpty(ctx context.Context, log *drainLog, isTimeoutFixed bool) (api.Drain, error) {
 	const progressInterval = time.Minute
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -137,10 +146,9 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context, isTimeoutFixed bool) (api
 	defer timeout.Stop()
 	var progress rolling.Progress
 	checkedAt := time.Now()
-	log := drainLog{env: c.env, states: map[string]string{}}
 	var d api.Drain
 	err := poll(ctx, func() (done bool, err error) {
-		now, err := c.useClient().Drain(ctx)
+		now, err := c.useClient().PollShutdown(ctx)
 		if err != nil {
 			return false, err
 		}

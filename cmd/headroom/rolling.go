@@ -23,12 +23,13 @@ import (
 // maintainCmd conducts a rolling maintenance.
 type maintainCmd struct {
 	*env
-	request                               api.DrainRequest
-	exec, check, isNeeded, before, after  []string
-	skipped, allowedStopped               []string
-	ignoreQuorum, noReboot, dryRun, abort bool
-	lasts, timeout, rebootWait            time.Duration
-	until                                 momentValue
+	request                              api.DrainRequest
+	exec, check, isNeeded, before, after []string
+	skipped, allowedStopped              []string
+	ignoreQuorum, ignoreStorage          bool
+	noReboot, dryRun, abort              bool
+	lasts, timeout, rebootWait           time.Duration
+	until                                momentValue
 }
 
 const maintainLong = `Update and reboot all hosts, or the named ones, one at a time. For each host it checks
@@ -43,8 +44,10 @@ If a flag is given several times, its commands run in that order, until one fail
 
 The run waits while a host is down or has another drain, while the cluster has a critical
 problem or a new warning that the run's drain did not cause, while the quorum needs the host's
-vote, and while --check fails. A failed command, a VM that no longer runs, or a timeout
-stops it with exit code 5, and the host stays drained.
+vote, while the host is part of a Ceph cluster that is degraded or needs it, and while --check
+fails. A host that serves storage whose state is unknown needs --check or --ignore-storage.
+A failed command, a VM that no longer runs, or a timeout stops the run with exit code 5, and
+the host stays drained.
 
 After a stop or an interruption, the same command continues the run. Its state is kept in
 ~/.local/state/headroom. Only one run at a time is possible in a cluster.`
@@ -68,6 +71,7 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 	cli.AddDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait,
 		"time after the command in which a reboot may begin that systemd has not scheduled")
 	f.BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "maintain a host although the quorum seems to need its vote, as with corosync's two_node")
+	f.BoolVar(&c.ignoreStorage, "ignore-storage", false, "maintain a host although guests may depend on storage that it serves")
 	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be repeated")
 	f.StringSliceVar(&c.skipped, "skip", nil, "neither maintain this `host` nor wait for it; may be repeated")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the order, migrations, duration, obstacles and best start time; runs only --if and --check")
@@ -145,7 +149,7 @@ func (c *maintainCmd) newConductor(hosts []string, store *rolling.FileStore) *ro
 		Hosts: hosts, Skipped: c.skipped, Reboots: !c.noReboot, IsLocal: isThisMachine, Drain: c.request, Timeout: c.timeout, Until: c.until.Time,
 		Update: shell.Command(c.exec...), Check: shell.Command(c.check...), IsNeeded: shell.Question(c.isNeeded...),
 		RebootWait: c.rebootWait, HasQuorum: agent.HasQuorum, IgnoresQuorum: c.ignoreQuorum, AllowedStopped: c.allowedStopped,
-		Before: shell.Command(c.before...), After: shell.Command(c.after...),
+		Before: shell.Command(c.before...), After: shell.Command(c.after...), IgnoresStorage: c.ignoreStorage,
 	}
 	options.Drain.ForS = c.lasts.Seconds()
 	return &rolling.Conductor{Options: options, Client: c.useClient(), Store: store, Report: func(host, text string) {

@@ -112,7 +112,7 @@ func (c *Conductor) requestDrain(ctx context.Context, h *HostRecord) error {
 func (c *Conductor) awaitEmpty(ctx context.Context, h *HostRecord) error {
 	var progress Progress
 	return c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
-		d, err := c.checkEmpty(ctx, h)
+		d, err := c.checkEmpty(ctx, h, (*api.Client).Drain)
 		left := d.VMs + d.OfflineGuests + len(listRunning(d.Others))
 		if err != nil && !isStop(err) && progress.HasAdvanced(ctx, left, c.clientOf(h.Name)) {
 			return progressError{err}
@@ -121,12 +121,15 @@ func (c *Conductor) awaitEmpty(ctx context.Context, h *HostRecord) error {
 	})
 }
 
+// drainReader is a method of api.Client that returns the state of a drain.
+type drainReader func(*api.Client, context.Context) (api.Drain, error)
+
 // checkEmpty fails unless the run's own drain has emptied the host.
-func (c *Conductor) checkEmpty(ctx context.Context, h *HostRecord) (api.Drain, error) {
+func (c *Conductor) checkEmpty(ctx context.Context, h *HostRecord, readDrain drainReader) (api.Drain, error) {
 	if err := c.recordVMs(ctx, h); err != nil {
 		return api.Drain{}, err
 	}
-	d, err := c.clientOf(h.Name).Drain(ctx)
+	d, err := readDrain(c.clientOf(h.Name), ctx)
 	switch {
 	case err != nil:
 		return d, err

@@ -44,6 +44,8 @@ func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 		return true
 	case !p.ClearSince.IsZero() || slices.Contains(r.Warnings, keyOf(p)):
 		return false
+	case p.Code == "ceph_degraded": // it outlasts a recovery, and the verdict of each host asks Ceph anew
+		return false
 	case p.Code == "n_plus_1_lost": // it outlasts a drain by minutes, and the next dry run checks the capacity
 		return !r.hasBegun()
 	}
@@ -108,38 +110,15 @@ func (c *Conductor) checkStaysOnline(peer *api.Status) error {
 		return fmt.Errorf("%w: wait for it, or cancel it there", err)
 	}
 	if peer.Drain.Quorum.LacksArbiter {
-		return c.refuseForQuorum(peer.HostName+" does not get the QDevice's vote", "repair corosync-qdevice there")
+		obstacle := api.ShutdownObstacle{Cause: api.NeededByQuorum, Risk: api.ShutdownHarmful,
+			Text: peer.HostName + " does not get the QDevice's vote", Remedy: "repair corosync-qdevice there"}
+		return c.enforceVerdict(api.ShutdownVerdict{Obstacles: []api.ShutdownObstacle{obstacle}})
 	}
 	return nil
 }
 
-// refuseForQuorum returns nil if the operator has overridden the check.
-func (c *Conductor) refuseForQuorum(risk, remedy string) error {
-	if c.IgnoresQuorum {
-		return nil
-	}
-	return fmt.Errorf("%s: %s, or add --ignore-quorum if you know that the cluster can do without it", risk, remedy)
-}
-
 func describeProblem(p *api.HealthProblem) error {
 	return fmt.Errorf("%s %s: %s (%s; a silenced problem does not block)", p.Severity, p.Code, p.Summary(), cmp.Or(p.Remedy, "see `headroom health`"))
-}
-
-// checkQuorum fails if a host's agent objects to its going offline. For an older agent, each host counts as one vote.
-func (c *Conductor) checkQuorum(ctx context.Context, h *HostRecord, check api.QuorumCheck) error {
-	if !check.Checked && len(c.members) > 1 && 2*(len(c.listAwake())-1) <= len(c.members) {
-		status, err := c.clientOf(h.Name).Status(ctx)
-		if err != nil {
-			return err
-		}
-		if c.HasQuorum != nil && c.HasQuorum(status.Hypervisor.Driver) {
-			check.Risk = "its agent is too old to count the votes of the quorum, and the other hosts are no majority"
-		}
-	}
-	if check.Risk == "" {
-		return nil
-	}
-	return c.refuseForQuorum(check.Risk, "bring more voters online")
 }
 
 func describeOtherDrain(host string, d *api.Drain) error {

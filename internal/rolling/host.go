@@ -61,7 +61,7 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 		if err != nil {
 			return err
 		}
-		if err := c.checkQuorum(ctx, h, plan.Quorum); err != nil {
+		if err := c.checkBeforeDrain(ctx, h, &plan); err != nil {
 			return err
 		}
 		staying, err := c.listStaying(ctx, h, &plan)
@@ -75,6 +75,9 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 			if c.Before == nil || mayPass(&plan) || isNew && time.Since(blockedSince) < min(settleTime, c.Timeout/2) {
 				return errors.New(strings.Join(obstacles, "; "))
 			}
+		}
+		if c.isStorageUnchecked(&plan) {
+			c.report(h.Name, olderAgentNote)
 		}
 		h.Staying = staying
 		return c.checkWindow(time.Now(), plan.TakesS)
@@ -149,11 +152,7 @@ func (c *Conductor) drainAndUpdate(ctx context.Context, h *HostRecord) (api.Roll
 			return err
 		}
 		h.BootID = status.BootID
-		state, err := c.checkEmpty(ctx, h)
-		if err != nil {
-			return err
-		}
-		return c.checkQuorum(ctx, h, state.Quorum)
+		return c.checkBeforeUpdate(ctx, h)
 	})
 	if err != nil {
 		return "", err
@@ -179,7 +178,12 @@ func (c *Conductor) awaitRecovery(ctx context.Context, h *HostRecord) (api.Rolli
 	if err := c.awaitReboot(ctx, h); err != nil {
 		return "", err
 	}
-	err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { return c.checkGates(ctx, h) })
+	err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
+		if err := c.checkStorageRecovered(ctx, h); err != nil {
+			return err
+		}
+		return c.checkGates(ctx, h)
+	})
 	if err != nil {
 		return "", err
 	}

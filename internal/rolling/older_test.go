@@ -36,7 +36,7 @@ func TestOlderAgentsHaveOneVoteEach(t *testing.T) {
 		for i := range c.hosts {
 			conductor.members = append(conductor.members, api.Member{Name: fmt.Sprint("hv", i)})
 		}
-		if err := conductor.checkQuorum(t.Context(), &HostRecord{Name: "hv0"}, api.QuorumCheck{}); (err != nil) != c.isRefused {
+		if err := conductor.checkOlderAgent(t.Context(), &HostRecord{Name: "hv0"}, api.QuorumCheck{}); (err != nil) != c.isRefused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

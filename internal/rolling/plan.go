@@ -134,7 +134,10 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 	if err == nil && h.Stage == api.StagePending {
 		h.Staying, err = c.listStaying(ctx, h, &plan.drain)
 		plan.addObstacle(err)
-		plan.addObstacle(c.checkQuorum(ctx, h, plan.drain.Quorum))
+		plan.addObstacle(c.checkBeforeDrain(ctx, h, &plan.drain))
+		if c.isStorageUnchecked(&plan.drain) {
+			plan.Note = olderAgentNote
+		}
 	}
 	plan.Migrations = append(plan.Migrations, plan.drain.Moves...)
 	plan.TakesS = c.estimate(plan.drain.TakesS).Seconds()

@@ -43,6 +43,8 @@ type Options struct {
 	RebootWait time.Duration
 	// IgnoresQuorum lets a host go offline although the platform's quorum seems to need its vote.
 	IgnoresQuorum bool
+	// IgnoresStorage lets it go offline whatever the state of the storage is that it serves.
+	IgnoresStorage bool
 	// HasQuorum answers for an agent that is too old to check the quorum itself; nil: no platform has one.
 	HasQuorum func(platform string) bool
 	// AllowedStopped are the names or IDs of VMs that need not run any more.
@@ -76,6 +78,8 @@ type HostRecord struct {
 	BootID    string    `json:"boot_id,omitempty"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
 	WasAsleep bool      `json:"was_asleep,omitempty"`
+	// CephDaemons ran on it before Options.Update, and must run again.
+	CephDaemons []string `json:"ceph_daemons,omitempty"`
 	// VMs have run on it during its drain, and must still run somewhere. Staying are the names of those that cannot leave.
 	VMs     []VMRecord `json:"vms,omitempty"`
 	Staying []string   `json:"staying,omitempty"`

@@ -3,7 +3,8 @@
 #
 #   ansible-playbook -i INVENTORY packaging/ansible/upgrade.yml
 #
-# It has the gates of `headroom maintain` (gates.yml). With Ceph, set headroom_check. If a run has stopped
+# It has the gates of `headroom maintain` (gates.yml, verdict.yml). Set headroom_check for hosts that serve
+# storage whose state headroom cannot read, or whose agents are too old to check it. If a run has stopped
 # and left a host drained, the others wait for it: finish that host first, with --limit.
 #
 # It leaves the packages of Incus as they are. A member with a newer Incus serves nothing until all have it, so the
@@ -57,12 +58,13 @@
     headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
     headroom_drain_timeout: ""   # a limit for the whole drain; empty: an hour without progress
     headroom_ignore_quorum: false   # go on although the quorum seems to need the host's vote
+    headroom_ignore_storage: false  # go on although guests may depend on storage that the host serves
     headroom_force: false        # fill hosts to their limit and suspend anti-affinity, as two hosts may need
     headroom_drain_flags: []     # flags that `headroom drain` and `migrate` share, such as [--with-disks, --restart-containers]
     headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) + headroom_drain_flags }}"
     headroom_ha_maintenance: true
     headroom_ha_minutes: 30      # how long HA may take to move its guests away
-    headroom_check: "true"       # a shell command that must succeed on the host before its drain, its upgrade and its return
+    headroom_check: ""           # a shell command that must succeed on the host before its drain, its upgrade and its return
     headroom_gate_minutes: 60    # how long to wait for that, and for the cluster's health
     headroom_skip: []            # hosts that may be drained, down or unhealthy meanwhile; also leave them out with --limit
     headroom_upgrade: true
@@ -90,8 +92,9 @@
       ansible.builtin.import_tasks: gates.yml
       vars: {is_drained: "{{ (status.stdout | from_json).drain.draining }}"}
 
-    - name: Check the quorum before the drain
-      ansible.builtin.import_tasks: quorum.yml
+    - name: Check before the drain that the host may go offline
+      ansible.builtin.import_tasks: verdict.yml
+      vars: {is_drained: false}
 
     - name: Look for the HA manager of Proxmox VE
       ansible.builtin.shell: if command -v ha-manager >/dev/null; then ha-manager status; fi
@@ -155,15 +158,23 @@
           ansible.builtin.fail: {msg: "{{ ansible_failed_task.name }}: {{ ansible_failed_result.msg | default('failed') }}"}
 
     - name: Move the VMs away
+      vars:
+        # The drain would fail at an obstacle for which the next tasks wait. Older releases lack these flags.
+        overrides: "{{ ['--ignore-quorum', '--ignore-storage'] if 'shutdown' in dry_run.stdout | from_json else [] }}"
       ansible.builtin.command:
-        argv: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
+        argv: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + overrides + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
 
     - name: Wait for a healthy site before the upgrade
       ansible.builtin.import_tasks: gates.yml
       vars: {is_drained: true}
 
-    - name: Check the quorum before the upgrade
-      ansible.builtin.import_tasks: quorum.yml
+    - name: Check before the upgrade that the host may go offline
+      ansible.builtin.import_tasks: verdict.yml
+      vars: {is_drained: true}
+
+    - name: Note its Ceph daemons
+      ansible.builtin.set_fact:
+        ceph_daemons: "{{ (verdict.stdout | from_json).get('shutdown', {}).get('ceph_daemons', []) }}"
 
     - name: Upgrade the packages
       when: headroom_upgrade | bool
@@ -199,8 +210,9 @@
           ansible.builtin.dpkg_selections: {name: "{{ item }}", selection: install}
           loop: "{{ incus.stdout_lines | default([]) }}"
 
-    - name: Check the quorum before the reboot
-      ansible.builtin.import_tasks: quorum.yml
+    - name: Check before the reboot that the host may go offline
+      ansible.builtin.import_tasks: verdict.yml
+      vars: {is_drained: true}
       when: headroom_reboot | bool
 
     - name: Reboot
@@ -214,6 +226,11 @@
       until: agent is succeeded
       retries: 60
       delay: 5
+
+    - name: Wait until Ceph has recovered
+      ansible.builtin.import_tasks: verdict.yml
+      vars: {is_drained: false, awaited_daemons: "{{ ceph_daemons }}"}
+      when: ceph_daemons | length > 0
 
     - name: Wait for a healthy site before the return
       ansible.builtin.import_tasks: gates.yml

@@ -192,6 +192,7 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
 		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
 	}
+	s.StaysOn = CutText(s.StaysOn, maxText)
 	if s.Power != nil {
 		s.Power.StaysFor = min(max(0, s.Power.StaysFor), longestStay)
 	}

@@ -56,6 +56,10 @@ type Sheet struct {
 	ShutOff    []string `json:"shut_off,omitempty"`
 	// Incompatible has the VM.Fingerprint of each VM that a sleeping host cannot run.
 	Incompatible []uint64 `json:"incompatible,omitempty"`
+	// StaysOn is why the host must not be powered off even without its VMs; empty: no reason is known.
+	StaysOn string `json:"stays_on,omitempty"`
+	// SpareVoters is how many voters of its quorum, this one among them, may be off together; nil: it does not vote.
+	SpareVoters *int `json:"spare_voters,omitempty"`
 	// Power is nil if its agent is too old to know of sleep.
 	Power *Power `json:"power,omitempty"`
 }

@@ -21,6 +21,8 @@ type Surplus struct {
 	// Limit is what keeps one more host from being off all week: a resource, "rules" or "hosts". It is empty
 	// if the search has given up before it found that.
 	Limit string
+	// Needed has the reasons why hosts must stay on whatever their load is, by their names.
+	Needed map[string]string
 }
 
 // HostHours returns for how long the hosts would be off in a week, all together.
@@ -52,6 +54,7 @@ func (c *Cluster) FindSurplus(losses *Losses) *Surplus {
 	var off []planner.HostID
 	off, out.Limit = s.addHosts(c, nil)
 	out.Always = c.listNames(off)
+	out.Needed = c.explainNeeded(off)
 	if slices.Contains([]string{risk.CPU.String(), risk.Disk.String(), risk.Network.String()}, out.Limit) {
 		first := c.findCalmTime()
 		more, _ := s.addHosts(c.withDailyTime(first), off)
@@ -79,6 +82,9 @@ func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 		if len(c.hosts)-len(off) <= 2 {
 			break
 		}
+		if c.whyNeeded(h, off) != "" {
+			continue
+		}
 		if s.packings > surplusPackings {
 			return off, ""
 		}
@@ -93,6 +99,34 @@ func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 		limit = lacksHosts
 	}
 	return off, cmp.Or(limit, lacksRules)
+}
+
+// whyNeeded says why a host must stay on while some others are off, apart from its capacity; empty: it need not.
+func (c *Cluster) whyNeeded(h *host, off []planner.HostID) string {
+	if h.StaysOn != "" || h.SpareVoters == nil {
+		return h.StaysOn
+	}
+	spare, absent := *h.SpareVoters, 1
+	for _, other := range c.hosts {
+		if other.SpareVoters != nil && other.Platform == h.Platform && slices.Contains(off, other.ID) {
+			spare = min(spare, *other.SpareVoters)
+			absent++
+		}
+	}
+	if absent > spare {
+		return "the cluster's quorum would not survive a failure with another host off"
+	}
+	return ""
+}
+
+func (c *Cluster) explainNeeded(off []planner.HostID) map[string]string {
+	reasons := map[string]string{}
+	for _, h := range c.hosts {
+		if why := c.whyNeeded(h, off); why != "" && !slices.Contains(off, h.ID) {
+			reasons[h.Name] = why
+		}
+	}
+	return reasons
 }
 
 // compareSizes puts the smallest host first, and of equal ones that with most free memory.

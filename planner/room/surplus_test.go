@@ -75,3 +75,17 @@ func TestSurplusLeavesContainersAndDrains(t *testing.T) {
 		t.Errorf("before a drain: %+v", s)
 	}
 }
+
+func TestSurplusLeavesStorageAndVotes(t *testing.T) {
+	reports := reportsOf(newHosts(1, 0.1, 0.1)...)
+	reports[0].StaysOn = "it serves storage"
+	if s := findSurplus(NewCluster(reports, 0, policy, now)); fmt.Sprint(s.Always, s.Needed) != "[b c] map[a:it serves storage]" {
+		t.Errorf("with storage on a: %+v", s)
+	}
+	for _, report := range reports {
+		report.SpareVoters = new(1)
+	}
+	if s := findSurplus(NewCluster(reports, 0, policy, now)); fmt.Sprint(s.Always) != "[b]" || s.Needed["c"] == "" {
+		t.Errorf("with one spare voter: %+v", s)
+	}
+}

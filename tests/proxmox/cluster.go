@@ -53,6 +53,7 @@ type state struct {
 	rights     []string        // of the token; nil: it is not known
 	offline    map[string]bool // by node
 	ha         haManager
+	ceph       cephState
 	rebalances bool
 	version    int               // of Proxmox VE
 	modes      map[string]string // of the nodes' resource managers, if not "active"

@@ -37,7 +37,7 @@ health*)
 *--dry-run*) ;;
 *drain*) echo $1 $2 >>"$(dirname "$0")/calls" ;;
 esac
-echo '{'$LATER_STATUS'"host_name":"pve1.example.org","ready":true,
+echo '{'$VERDICT$LATER_STATUS'"host_name":"pve1.example.org","ready":true,
 	"sleepers":[],"drain":{"draining":false},"vms":[],"fits":'$FITS',"now":{"contention_core_seconds":0}}'
 `
 )
@@ -66,11 +66,29 @@ func TestPlaybookStopsAtAnUnhealthySite(t *testing.T) {
 		"another drain":         {"true", `LATER_MEMBER={"name":"pve3","self":false,"status":"alive","draining":true},`},
 		"the quorum":            {"true", `LATER_STATUS="quorum":{"checked":true,"risk":"it needs every vote"},`},
 		"an old agent's quorum": {"true", `LATER_STATUS="hypervisor":{"driver":"proxmox"},`},
+		"degraded Ceph":         {"true", `LATER_STATUS="shutdown":{"obstacles":[{"cause":"storage","risk":"degraded"}]},`},
+		"unknown storage":       {"", `LATER_STATUS="shutdown":{"obstacles":[{"cause":"storage","risk":"unknown"}]},`},
 		"another run":           {"true", `LATER_STATUS="rolling":{"state":"running"},`},
 	} {
 		got, err := runPlaybook(t, "pve[1:2]", "headroom_ha_maintenance=false headroom_check='"+c.check+"'", "FITS=true", c.change)
 		if got != "drain --wait, undrain --return" || err == nil {
 			t.Errorf("%s: ran %q: %v", name, got, err)
+		}
+	}
+}
+
+func TestPlaybookFollowsTheVerdict(t *testing.T) {
+	require.Asked(t, require.Ansible)
+	const whole = "drain --wait, undrain --return"
+	for _, c := range []struct{ variables, cause, risk, want string }{
+		{"headroom_check=true", "storage", "unknown", whole},
+		{"headroom_ignore_storage=true", "storage", "harmful", whole},
+		{"headroom_ignore_storage=true", "guests", "harmful", "drain --wait"},
+	} {
+		verdict := fmt.Sprintf(`VERDICT="shutdown":{"ceph_daemons":["osd.1"],"obstacles":[{"cause":%q,"risk":%q}]},`, c.cause, c.risk)
+		got, err := runPlaybook(t, "pve1", "headroom_ha_maintenance=false "+c.variables, "FITS=true", verdict)
+		if got != c.want || (err == nil) != (c.want == whole) {
+			t.Errorf("%+v: ran %q: %v", c, got, err)
 		}
 	}
 }

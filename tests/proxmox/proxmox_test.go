@@ -18,7 +18,7 @@ import (
 
 var (
 	situations = flag.String("situations", "^(an operator moves a guest|HA would fail back|the source's agent is away .*|a container is restarted|"+
-		"the quorum needs every vote|the guest shuts down during its copy)$",
+		"the quorum needs every vote|Ceph is degraded|the guest shuts down during its copy)$",
 		"regular expression for the situations to play")
 	schemaFile = flag.String("schema", "", "file with the methods of the real API")
 )

@@ -28,6 +28,9 @@ var beyondSchema = []string{"GET /cluster/replication", "GET /storage", "GET /no
 
 // knownParameters has methods that may be missing in an extract too. Their parameters are then checked against this list.
 var knownParameters = map[string][]string{
+	"GET /cluster/ceph/status":                    {},
+	"GET /cluster/ceph/metadata":                  {},
+	"GET /nodes/{node}/ceph/cmd-safety":           {"service", "id", "action"},
 	"GET /cluster/config/nodes":                   {},
 	"GET /cluster/config/qdevice":                 {},
 	"GET /nodes/{node}/storage":                   {"storage", "content"},

@@ -43,6 +43,15 @@ var maintenanceSituations = []Situation{
 		changeState(func(s *state) { s.offline["h2"] = true }),
 		expectMaintenance("(?s)nothing was changed.*quorum.*--ignore-quorum", func(o *rolling.Options) { o.Skipped = []string{"h2"} }),
 		expectOutput("h0", "drain --dry-run", "Warning: .*lose its quorum"),
+		expectOutput("h1", "drain --wait", "(?s)must not go offline.*quorum.*--ignore-quorum"),
+		expectOutput("h1", "drain --wait --ignore-quorum", "(?s)drained and empty.*<nil>"),
+	)},
+	{Name: "Ceph is degraded", cluster: func(s *state) { s.ceph = cephDegraded }, play: inOrder(
+		expectMaintenance("(?s)nothing was changed.*osd.0.*1 osds down.*--ignore-storage", func(*rolling.Options) {}),
+		expectOutput("h1", "drain --wait", "(?s)must not go offline.*osd.1"),
+		retryStep(expectOutput("h0", "health", "Ceph is degraded: 1 osds down")),
+		changeState(func(s *state) { s.ceph = cephHealthy }),
+		expectOutput("h1", "drain --wait", "(?s)drained and empty.*<nil>"),
 	)},
 	{Name: "a reboot without a spare vote resets the other node", guest: underHA, isFenced: true, play: inOrder(
 		changeState(func(s *state) { s.offline["h2"] = true }),

@@ -34,6 +34,7 @@ const (
 	SharedSpaceLow      Code = "shared_storage_space_low"
 	MetadataLow         Code = "thin_metadata_low"
 	RunwayShort         Code = "runway_short"
+	CephDegraded        Code = "ceph_degraded"
 	RuleBroken          Code = "rule_broken"
 	DrainStuck          Code = "drain_stuck"
 	ApprovalWaiting     Code = "approval_waiting"
@@ -111,6 +112,9 @@ var kinds = map[Code]kind{
 		remedy: "delete snapshots, or find the pool with `lvs` on {host} and run `lvextend --poolmetadatasize +1G VG/POOL`"},
 	RunwayShort: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
 		remedy: "run `headroom capacity`: it says what to add, and its flags try other changes"},
+	// Ceph is asked once in two checks. Two results must agree, because placement groups are inactive while they peer.
+	CephDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
+		remedy: "run `ceph health detail`, and take no other Ceph host offline until it has recovered"},
 	RuleBroken: {severity: api.SeverityWarning, beginDelay: 8, endDelay: 1,
 		remedy: "see `headroom rules`, then migrate the VM or change the rule"},
 	DrainStuck: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1,

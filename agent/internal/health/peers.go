@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/cluster/cephstate"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/mesh"
@@ -38,6 +39,8 @@ type HostFacts struct {
 	RunningVMs map[string]string `json:"running_vms,omitempty"`
 	// UnprotectedVMs counts those that would fit on no other host, although nothing ties them to this one.
 	UnprotectedVMs int `json:"unprotected_vms,omitempty"`
+	// Ceph is nil if this host cannot ask a Ceph cluster.
+	Ceph *cephstate.Health `json:"ceph,omitempty"`
 	// ShortRunway says when the cluster runs out of capacity, if this host watches that and it is soon.
 	ShortRunway string `json:"short_runway,omitempty"`
 	// SharedPools are the storage pools that other hosts use too.

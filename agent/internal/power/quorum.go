@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/internal/cluster/quorum"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -13,17 +12,13 @@ import (
 // and shorter than the hour for which a woken host stays awake.
 const quorumNotice = 30 * time.Minute
 
-func (s *Service) checkQuorum() quorum.Verdict {
-	return quorum.Check(s.opts.SpareVotes(), s.opts.Hosts.ListLivePeers(), quorum.OneFailure)
-}
-
 // listNeededVoters returns the hosts whose votes are needed, so that the platform's quorum survives one failure
 // while this host and the other drained ones are offline. Those that are booting come first.
 func (s *Service) listNeededVoters(booting, sleeping []*room.Sheet) (needed []*room.Sheet) {
 	if !s.expectsMaintenance() {
 		return nil
 	}
-	missing := s.checkQuorum().MissingHosts
+	missing := s.opts.Shutdown.CountMissingVoters()
 	platform := s.opts.Host().Platform
 	for _, host := range slices.Concat(booting, sleeping) {
 		if host.Platform == platform && len(needed) < missing {

@@ -22,6 +22,7 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/maintenance/drain"
+	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/support/work"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -58,6 +59,7 @@ type Options struct {
 	Surveyor     *survey.Surveyor
 	Reservations *reservations.Keeper
 	Drainer      *drain.Drainer
+	Shutdown     *shutdown.Judge
 	Commands     *orders.Store
 	Events       *events.Stream
 	Logger       *slog.Logger
@@ -70,10 +72,6 @@ type Options struct {
 	Risk func() planner.CoreSeconds
 	// VMPIDs returns the processes of the VMs in Host.
 	VMPIDs func() []int
-	// WhyStaysOn says what the platform has against switching this host off; empty: nothing.
-	WhyStaysOn func() string
-	// SpareVotes returns that of platform.HostInfo.
-	SpareVotes func() *int
 	// CertificateEnds returns when that of this host does; zero: it has none.
 	CertificateEnds func() time.Time
 	// AwaitLeases returns when Host has each lease that was admitted before the call.

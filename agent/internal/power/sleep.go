@@ -153,7 +153,7 @@ func (s *Service) whyNotNow() string {
 			return m.Name + " is drained"
 		}
 	}
-	return cmp.Or(s.opts.Host().Paused, s.opts.WhyStaysOn(), s.checkQuorum().Reason)
+	return cmp.Or(s.opts.Host().Paused, s.opts.Shutdown.WhyStaysOn())
 }
 
 // whyNotBegin is whyNotNow with a look at the processes. On the way that would find VMs that are just ending.

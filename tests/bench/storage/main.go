@@ -36,7 +36,7 @@ type part struct {
 	measure func(context.Context, options) ([]sample, error)
 }
 
-var parts = []part{}
+var parts = []part{shutdownPart}
 
 func main() {
 	var o options

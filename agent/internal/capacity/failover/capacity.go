@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/runway"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/internal/natural"
 	"headroom/planner"
@@ -155,6 +157,9 @@ func newSurplus(s *room.Surplus, asleep []string) *api.Surplus {
 		HostHours: s.HostHours(), Asleep: asleep}
 	slices.SortFunc(out.Always, natural.Compare)
 	slices.SortFunc(out.Daily, natural.Compare)
+	for _, name := range slices.SortedFunc(maps.Keys(s.Needed), natural.Compare) {
+		out.Needed = append(out.Needed, api.NeededHost{Name: name, Reason: hostcall.CleanText(s.Needed[name], hostcall.MaxText)})
+	}
 	if len(s.Daily) > 0 {
 		out.From = new(s.From.UTC().Round(time.Hour))
 	}

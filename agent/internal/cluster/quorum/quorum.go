@@ -1,5 +1,5 @@
 // Package quorum decides whether the platform's cluster keeps its quorum while this host is offline. A driver
-// counts the Votes, and everything that takes a host down asks Check.
+// counts the Votes, and package shutdown makes Check a part of its verdict.
 package quorum
 
 import (

@@ -178,6 +178,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	}
 	info.CopySpeed, info.WhyStaysOn = c.copySpeed, self.whyStaysOn()
 	info.SpareVotes = self.spareVotes
+	info.GuestsRunWithoutQuorum = true
 	if threshold := c.server.Config["cluster.healing_threshold"]; threshold != "" && threshold != "0" {
 		info.WhyStaysOn = "Incus would evacuate it while it is off, because cluster.healing_threshold is set"
 	}

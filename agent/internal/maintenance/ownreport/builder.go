@@ -8,16 +8,18 @@ import (
 
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/maintenance/drain"
+	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
-// Builder is a survey.Reporter. Set all its fields before the first report.
+// Builder is a survey.Reporter. Set its fields before the first report.
 type Builder struct {
 	Reservations  *reservations.Keeper
 	Drainer       *drain.Drainer
 	Policy        func() planner.Policy
 	DescribePower func() *room.Power
+	Shutdown      *shutdown.Judge // nil: nothing is known to keep the host on
 }
 
 // BuildReport returns this host's capacity report. Without all its data it has none.
@@ -29,6 +31,10 @@ func (b *Builder) BuildReport() (*room.Sheet, error) {
 	}
 	report := room.NewSheet(h, holds, b.Policy(), now)
 	report.Power = b.DescribePower()
+	if b.Shutdown != nil {
+		report.StaysOn = b.Shutdown.WhyStaysOn()
+		report.SpareVoters = b.Shutdown.CountSpareVoters()
+	}
 	b.Drainer.AddToReport(report)
 	return report, nil
 }

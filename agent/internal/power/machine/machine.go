@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/support/program"
+	"headroom/agent/internal/support/servers"
 )
 
 // logindTime is how long logind may take to answer.
@@ -49,14 +50,7 @@ var duties = []duty{
 	{"runs a VM that headroom does not know", []string{"qemu-system", "qemu-kvm", "qemu:", "firecracker", "cloud-hyperviso", "crosvm",
 		"VBoxHeadless", "VirtualBoxVM", "vmware-vmx"}},
 	{"runs a container", []string{"lxc-start", "libvirt_lxc", "containerd-shim", "conmon", "systemd-nspawn"}},
-	{"serves storage over NFS", []string{"nfsd", "ganesha.nfsd"}},
-	{"is a part of Ceph", []string{"ceph-osd", "ceph-mon", "ceph-mds", "ceph-mgr", "radosgw"}},
-	{"serves storage over Gluster", []string{"glusterfsd"}},
-	{"has disks of DRBD", []string{"drbd_w_", "drbd_s_", "drbd_r_"}},
-	{"serves storage over iSCSI", []string{"iscsi_np", "tgtd", "iscsi-scstd"}},
-	{"serves storage over SMB", []string{"smbd", "ksmbd"}},
 	{"is a member of a cluster that needs a quorum", []string{"corosync", "pacemakerd", "dlm_controld", "mmfsd", "o2hb"}},
-	{"serves storage", []string{"nbd-server", "qemu-nbd", "mfschunkserver", "beegfs-storage", "minio"}},
 }
 
 // WhyStaysOn names a guest or a server of storage that runs here, or an inhibitor; empty: there is none. The processes
@@ -82,14 +76,17 @@ func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 	if groups, _ := filepath.Glob(m.findPath("sys/fs/cgroup/lxc.payload.*")); len(groups) > 0 { // the pattern is valid
 		return fmt.Sprintf("it runs a container (%q)", filepath.Base(groups[0]))
 	}
-	if ports, _ := os.ReadDir(m.findPath("sys/kernel/config/nvmet/ports")); len(ports) > 0 {
-		return "it serves storage over NVMe"
+	if servers.HasNVMeTarget(m.findPath("")) {
+		return "it " + servers.NVMe.Describe()
 	}
 	if m.isInhibited() {
 		return "a program has inhibited the shutdown: see `systemd-inhibit --list`"
 	}
 	return ""
 }
+
+// ListStorageServers returns the kinds of storage that this host serves.
+func (m *Machine) ListStorageServers() ([]servers.Kind, error) { return servers.List(m.findPath("")) }
 
 // isInhibited asks logind whether a program blocks the shutdown. Without logind there is no answer, and no inhibitor.
 func (m *Machine) isInhibited() bool {
@@ -127,8 +124,9 @@ func (m *Machine) findDuty(pid int, name string) string {
 		if m.hasProcess("pmxcfs") {
 			return ""
 		}
-	case "nfsdcld": // it comes with the package, also where nothing is served
-		return ""
+	}
+	if kind := servers.Classify(name); kind != "" {
+		return kind.Describe()
 	}
 	for _, d := range duties {
 		if slices.ContainsFunc(d.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {

@@ -1,0 +1,85 @@
+// Package cephstate judges a Ceph cluster: whether it is degraded (Status), and whether it keeps serving
+// I/O without a host (Assess). A Source asks Ceph, through a platform's API or with a key.
+package cephstate
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"headroom/agent/internal/support/ceph"
+)
+
+var (
+	// ErrNoAccess says that a Source is not set up on this host.
+	ErrNoAccess = errors.New("headroom has no access to Ceph")
+	// ErrNoAnswer says that a Source is set up, but Ceph does not answer.
+	ErrNoAnswer = ceph.ErrNoAnswer
+)
+
+// Source asks one Ceph cluster. It caches nothing, and changes nothing.
+type Source interface {
+	ReadStatus(ctx context.Context) (Status, error)
+	// ListDaemons includes those that are down.
+	ListDaemons(ctx context.Context) ([]Daemon, error)
+	// CheckStop returns why I/O would stop without all of some daemons of one service; empty: it would go on.
+	CheckStop(ctx context.Context, service Service, daemons []Daemon) (refusal string, err error)
+}
+
+// Provider is a driver whose platform can ask Ceph. The Source may be nil.
+type Provider interface {
+	CephSource() Source
+}
+
+// Service is a type of daemon.
+type Service string
+
+// The services on which guests' disks depend.
+const (
+	OSD     Service = "osd"
+	Monitor Service = "mon"
+	MDS     Service = "mds"
+)
+
+// Services lists them all.
+var Services = []Service{OSD, Monitor, MDS}
+
+// Daemon is one process of a cluster.
+type Daemon struct {
+	Service Service
+	ID      string
+	// Host is a short host name. It and Address are missing if the daemon has never run.
+	Host    string
+	Address netip.AddrPort
+}
+
+// Name returns a name such as "osd.3".
+func (d Daemon) Name() string { return string(d.Service) + "." + d.ID }
+
+// Metadata is an entry of `ceph osd metadata`, `ceph mon metadata` or `ceph mds metadata`, without its ID.
+type Metadata struct {
+	Hostname       string `json:"hostname"`
+	OSDAddress     string `json:"front_addr"`
+	MonitorAddress string `json:"addrs"`
+	MDSAddress     string `json:"addr"`
+}
+
+// firstAddress matches in a text such as "[v2:10.0.0.1:6800/77,v1:10.0.0.1:6801/77]".
+var firstAddress = regexp.MustCompile(`(\d+(\.\d+){3}|\[[0-9a-f:]+\]):\d+`)
+
+// NewDaemon returns the daemon that the metadata describes.
+func (m Metadata) NewDaemon(service Service, id string) Daemon {
+	daemon := Daemon{Service: service, ID: id, Host: shortenHostName(m.Hostname)}
+	address, err := netip.ParseAddrPort(firstAddress.FindString(m.OSDAddress + " " + m.MonitorAddress + " " + m.MDSAddress))
+	if err == nil && !address.Addr().IsUnspecified() {
+		daemon.Address = address
+	}
+	return daemon
+}
+
+func shortenHostName(name string) string {
+	short, _, _ := strings.Cut(name, ".")
+	return strings.ToLower(short)
+}

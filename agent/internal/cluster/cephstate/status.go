@@ -1,0 +1,107 @@
+package cephstate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Status is the reply to `ceph status`. Its overall health is of no use: HEALTH_WARN covers both a harmless
+// noout flag and hung I/O.
+type Status struct {
+	FSID   string `json:"fsid"`
+	Health struct {
+		Checks map[string]healthCheck `json:"checks"`
+	} `json:"health"`
+	Quorum []string `json:"quorum_names"`
+	OSDs   struct {
+		All int `json:"num_osds"`
+		Up  int `json:"num_up_osds"`
+		// ChangedAt is when an OSD last went up or down, in Unix seconds.
+		ChangedAt int64 `json:"osd_up_since"`
+	} `json:"osdmap"`
+	Groups struct {
+		ByState []groupCount `json:"pgs_by_state"`
+	} `json:"pgmap"`
+	Manager struct {
+		IsAvailable flag `json:"available"`
+	} `json:"mgrmap"`
+}
+
+type healthCheck struct {
+	Summary struct {
+		Message string `json:"message"`
+	} `json:"summary"`
+}
+
+// groupCount counts the placement groups in a state such as "active+undersized+degraded".
+type groupCount struct {
+	State string `json:"state_name"`
+	Count int    `json:"count"`
+}
+
+// flag is a boolean, which a platform's API may pass on as a number.
+type flag bool
+
+func (f *flag) UnmarshalJSON(text []byte) error {
+	*f = string(text) == "true" || string(text) == "1"
+	return nil
+}
+
+// osdDownCheck ignores OSDs that are also out, and so hold no data.
+const osdDownCheck = "OSD_DOWN"
+
+// ListFaults says what the cluster lacks of its usual redundancy. Scrubbing and rebalancing are no faults.
+func (s *Status) ListFaults() (faults []string) {
+	for _, name := range []string{osdDownCheck, "MON_DOWN", "FS_DEGRADED"} {
+		if check, isRaised := s.Health.Checks[name]; isRaised {
+			faults = append(faults, check.Summary.Message)
+		}
+	}
+	if !s.Manager.IsAvailable {
+		return append(faults, "no manager reports the state of the data")
+	}
+	if count := s.countInactive(); count > 0 {
+		faults = append(faults, fmt.Sprintf("inactive placement groups: %d", count))
+	}
+	isDegraded := func(states []string) bool {
+		return slices.Contains(states, "degraded") || slices.Contains(states, "undersized")
+	}
+	if count := s.countGroups(isDegraded); count > 0 {
+		faults = append(faults, fmt.Sprintf("degraded placement groups: %d", count))
+	}
+	return faults
+}
+
+func (s *Status) countInactive() int {
+	return s.countGroups(func(states []string) bool {
+		return !slices.Contains(states, "active") || slices.Contains(states, "stale")
+	})
+}
+
+func (s *Status) countGroups(matches func(states []string) bool) (count int) {
+	for _, groups := range s.Groups.ByState {
+		if matches(strings.Split(groups.State, "+")) {
+			count += groups.Count
+		}
+	}
+	return count
+}
+
+// reportDelay is how long the states of placement groups may lag behind the OSD map. By default, OSDs report
+// to the manager every five seconds, and it reports to the monitors every two.
+const reportDelay = 12 * time.Second
+
+func (s *Status) mayBeStale() bool {
+	return time.Since(time.Unix(s.OSDs.ChangedAt, 0)).Abs() < reportDelay
+}
+
+// Health is what a host tells its peers about a cluster.
+type Health struct {
+	FSID string `json:"fsid"`
+	// Faults are those of Status.ListFaults.
+	Faults string `json:"faults,omitempty"`
+	// IsUnreachable is true if the monitors have stopped answering this host.
+	IsUnreachable bool `json:"unreachable,omitempty"`
+}

@@ -1,0 +1,155 @@
+// Package shutdown gives the one verdict on whether this host may go offline: for a reboot (Judge.JudgeReboot), or for
+// hours (Judge.JudgeLongAbsence). It covers guests, the platform's quorum, and storage that the host serves.
+// Drains, rolling maintenance, sleep and the capacity report only render that verdict.
+package shutdown
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/cephstate"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/cluster/quorum"
+	"headroom/agent/internal/support/servers"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/names"
+	"headroom/agent/platform"
+)
+
+// Options are the sources of a Judge's facts.
+type Options struct {
+	View          func() view.View
+	HostInfo      func() *platform.HostInfo
+	ListLivePeers func() []hosts.Host
+	// ListServers is nil for a simulated host.
+	ListServers func() ([]servers.Kind, error)
+	// CephSources are tried in order, until one is set up.
+	CephSources []cephstate.Source
+	// IdentifyHost and ProbeCeph fill a cephstate.Question.
+	IdentifyHost func() cephstate.Host
+	ProbeCeph    func(context.Context, netip.AddrPort) bool
+}
+
+// Judge is safe for concurrent use. Make it with New.
+type Judge struct {
+	opts Options
+	// lastCheck holds the latest check of the storage, unless one is running.
+	lastCheck chan storageCheck
+	lastScan  atomic.Pointer[serverScan]
+	ceph      atomic.Pointer[cephstate.Health] // nil: not known
+}
+
+// New returns a Judge. It asks nothing yet.
+func New(o Options) *Judge {
+	j := &Judge{opts: o, lastCheck: make(chan storageCheck, 1)}
+	j.lastCheck <- storageCheck{}
+	return j
+}
+
+// JudgeReboot says whether the host may go offline now for some minutes. refreshView reports whether the platform has
+// listed its guests and votes anew. It is called last, because the storage may be slow to answer.
+func (j *Judge) JudgeReboot(ctx context.Context, refreshView func() bool) api.ShutdownVerdict {
+	verdict := j.judgeStorage(ctx)
+	isConfirmed := refreshView()
+	obstacles := slices.Concat(j.judgeGuests(isConfirmed), j.judgeQuorum(isConfirmed), verdict.Obstacles)
+	verdict.Obstacles = append([]api.ShutdownObstacle{}, obstacles...)
+	return verdict
+}
+
+// JudgeLongAbsence says whether the host may stay offline once a drain has moved its VMs. The cluster must then
+// tolerate a further failure, so any storage server is an obstacle. It waits for neither the platform nor the storage.
+func (j *Judge) JudgeLongAbsence() (verdict api.ShutdownVerdict) {
+	add := func(cause api.ShutdownCause, risk api.ShutdownRisk, text string) {
+		if text != "" {
+			verdict.Obstacles = append(verdict.Obstacles, api.ShutdownObstacle{Cause: cause, Risk: risk, Text: text})
+		}
+	}
+	if running := listRunning(j.opts.View().OtherGuests); len(running) > 0 {
+		add(api.NeededByGuests, api.ShutdownHarmful, "it runs "+names.ListFew(running)+", which headroom does not move")
+	}
+	scan := j.recallServers()
+	for _, kind := range scan.kinds {
+		add(api.NeededByStorage, api.ShutdownDegraded, "it "+kind.Describe())
+	}
+	verdict.Obstacles = append(verdict.Obstacles, scan.describeFailure()...)
+	add(api.NeededByPlatform, api.ShutdownDegraded, j.opts.HostInfo().WhyStaysOn)
+	add(api.NeededByQuorum, api.ShutdownDegraded, j.countVotes(quorum.OneFailure).Reason)
+	return verdict
+}
+
+// WhyStaysOn returns the first obstacle of JudgeLongAbsence; empty: there is none.
+func (j *Judge) WhyStaysOn() string {
+	if obstacles := j.JudgeLongAbsence().Obstacles; len(obstacles) > 0 {
+		return obstacles[0].Text
+	}
+	return ""
+}
+
+// CountMissingVoters returns how many more hosts must be online for the quorum to survive a failure without this one.
+func (j *Judge) CountMissingVoters() int { return j.countVotes(quorum.OneFailure).MissingHosts }
+
+// CountSpareVoters returns how many voters, this one among them, may stay offline together; nil: it does not vote.
+func (j *Judge) CountSpareVoters() *int {
+	spare := j.opts.HostInfo().SpareVotes
+	if spare == nil {
+		return nil
+	}
+	return new(max(0, *spare-int(quorum.OneFailure)))
+}
+
+// CheckQuorum returns the quorum's part of JudgeReboot, as of the last inventory.
+func (j *Judge) CheckQuorum(isConfirmed bool) api.QuorumCheck {
+	now := j.opts.View()
+	if !isConfirmed && now.SpareVotes != nil {
+		return api.QuorumCheck{Checked: true, Risk: "the platform has not confirmed the votes of its quorum"}
+	}
+	return api.QuorumCheck{Checked: true, Risk: j.countVotes(quorum.NoMargin).Reason, LacksArbiter: now.LacksArbiter}
+}
+
+func (j *Judge) countVotes(margin quorum.Margin) quorum.Verdict {
+	return quorum.Check(j.opts.HostInfo().SpareVotes, j.opts.ListLivePeers(), margin)
+}
+
+func (j *Judge) judgeQuorum(isConfirmed bool) []api.ShutdownObstacle {
+	obstacles := j.CheckQuorum(isConfirmed).AsVerdict().Obstacles
+	if len(obstacles) > 0 && j.opts.HostInfo().GuestsRunWithoutQuorum {
+		obstacles[0].Risk = api.ShutdownDegraded
+	}
+	return obstacles
+}
+
+func (j *Judge) judgeGuests(isConfirmed bool) []api.ShutdownObstacle {
+	now := j.opts.View()
+	running := listRunning(now.OtherGuests)
+	for i := range now.Host.VMs {
+		running = append(running, now.Host.VMs[i].Name)
+	}
+	obstacle := api.ShutdownObstacle{Cause: api.NeededByGuests, Risk: api.ShutdownHarmful, Remedy: "wait until its drain has emptied it"}
+	switch {
+	case len(running) > 0:
+		obstacle.Text = "it runs " + names.ListFew(running)
+	case len(now.Host.Leases)+len(now.Host.Incoming)+len(now.Host.Outgoing) > 0:
+		obstacle.Text = "it takes part in a migration"
+	case !isConfirmed || !now.HasVMs:
+		obstacle.Text = UnconfirmedGuests
+		obstacle.Remedy = "run `headroom doctor` on it"
+	default:
+		return nil
+	}
+	return []api.ShutdownObstacle{obstacle}
+}
+
+// UnconfirmedGuests says why a host that seems empty does not count as such.
+const UnconfirmedGuests = "the platform has not confirmed that no guest is left"
+
+func listRunning(guests []platform.OtherGuest) (running []string) {
+	for _, guest := range guests {
+		if guest.Runs() {
+			running = append(running, guest.Name)
+		}
+	}
+	return running
+}

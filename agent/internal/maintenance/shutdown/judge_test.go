@@ -1,0 +1,167 @@
+package shutdown
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/cephstate"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/support/servers"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// mockHost is hv1, empty. It is also the source for a Ceph cluster that tolerates the loss of one OSD.
+type mockHost struct {
+	view                   view.View
+	info                   platform.HostInfo
+	peer                   hosts.Host
+	kinds                  []servers.Kind
+	daemons                []cephstate.Daemon
+	scanErr, cephErr       error
+	isSilent, lacksManager bool
+	cephRequests           int
+}
+
+func (h *mockHost) newJudge() *Judge {
+	h.view.HasVMs, h.peer.Name = true, "hv2"
+	return New(Options{
+		View: func() view.View {
+			now := h.view
+			now.SpareVotes = h.info.SpareVotes
+			return now
+		},
+		HostInfo:      func() *platform.HostInfo { return &h.info },
+		ListLivePeers: func() []hosts.Host { return []hosts.Host{h.peer} },
+		ListServers:   func() ([]servers.Kind, error) { return h.kinds, h.scanErr },
+		CephSources:   []cephstate.Source{&mockHost{cephErr: cephstate.ErrNoAccess}, h},
+		IdentifyHost:  func() cephstate.Host { return cephstate.Host{Name: "hv1"} },
+	})
+}
+
+func (h *mockHost) ListDaemons(context.Context) ([]cephstate.Daemon, error) {
+	h.cephRequests++
+	time.Sleep(time.Second)
+	return h.daemons, h.cephErr
+}
+
+func (h *mockHost) ReadStatus(context.Context) (status cephstate.Status, _ error) {
+	if !h.lacksManager {
+		status.Manager.IsAvailable = true
+	}
+	return status, h.cephErr
+}
+
+func (h *mockHost) CheckStop(_ context.Context, _ cephstate.Service, daemons []cephstate.Daemon) (string, error) {
+	if len(daemons) > 1 {
+		return "unsafe", nil
+	}
+	return "", nil
+}
+
+func (h *mockHost) runCeph() *mockHost {
+	h.kinds = []servers.Kind{servers.Ceph}
+	h.daemons = []cephstate.Daemon{{Service: cephstate.OSD, ID: "1", Host: "hv1"}, {Service: cephstate.OSD, ID: "2", Host: "hv2"}}
+	return h
+}
+
+func (h *mockHost) spareVotes(count int) *mockHost {
+	h.info.SpareVotes = &count
+	return h
+}
+
+var container = []platform.OtherGuest{{Name: "dns", Kind: platform.GuestContainer}}
+
+var verdicts = map[string]struct {
+	change   func(*mockHost)
+	reboot   string
+	maySleep bool
+}{
+	"empty":                {func(*mockHost) {}, "", true},
+	"a VM":                 {func(h *mockHost) { h.view.Host.VMs = []planner.VM{{Name: "web"}} }, "guests harmful", true},
+	"a VM on its way here": {func(h *mockHost) { h.view.Host.Leases = make([]planner.Lease, 1) }, "guests harmful", true},
+	"a container":          {func(h *mockHost) { h.view.OtherGuests = container }, "guests harmful", false},
+	"no list of guests":    {func(h *mockHost) { h.view.HasVMs = false }, "guests harmful", true},
+	"a silent platform":    {func(h *mockHost) { h.spareVotes(2).isSilent = true }, "guests harmful, quorum harmful", true},
+	"a replica":            {func(h *mockHost) { h.info.WhyStaysOn = "it keeps a replica" }, "", false},
+	"no spare vote":        {func(h *mockHost) { h.spareVotes(0) }, "quorum harmful", false},
+	"no fencing":           {func(h *mockHost) { h.spareVotes(0).info.GuestsRunWithoutQuorum = true }, "quorum degraded", false},
+	"one spare vote":       {func(h *mockHost) { h.spareVotes(1) }, "", false},
+	"two spare votes":      {func(h *mockHost) { h.spareVotes(2) }, "", true},
+	"a drained voter":      {func(h *mockHost) { h.spareVotes(1).peer.Admission = api.AdmissionDraining }, "quorum harmful", false},
+	"a rebooting voter":    {func(h *mockHost) { h.spareVotes(1).peer.Gossip.Tags.IsRebootPending = true }, "quorum harmful", false},
+	"a lost arbiter":       {func(h *mockHost) { h.spareVotes(2).peer.Gossip.Tags.LacksArbiter = true }, "quorum harmful", false},
+	"NFS":                  {func(h *mockHost) { h.kinds = []servers.Kind{"NFS"} }, "storage unknown", false},
+	"no list of processes": {func(h *mockHost) { h.scanErr = errors.New("denied") }, "storage unknown", false},
+	"a client of Ceph":     {func(h *mockHost) { h.cephErr = cephstate.ErrNoAnswer }, "", true},
+	"healthy Ceph":         {func(h *mockHost) { h.runCeph() }, "", false},
+	"degraded Ceph":        {func(h *mockHost) { h.runCeph().lacksManager = true }, "storage degraded", false},
+	"unreachable Ceph":     {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAnswer }, "storage degraded", false},
+	"no key":               {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAccess }, "storage unknown", false},
+	"a wrong key":          {func(h *mockHost) { h.runCeph().cephErr = errors.New("denied") }, "storage unknown", false},
+	"another cluster":      {func(h *mockHost) { h.runCeph().daemons = nil }, "storage unknown", false},
+	"all copies":           {func(h *mockHost) { h.runCeph().daemons[1].Host = "hv1" }, "storage harmful", false},
+	"a drained OSD host":   {func(h *mockHost) { h.runCeph().peer.Admission = api.AdmissionDraining }, "storage harmful", false},
+	"a rebooting OSD host": {func(h *mockHost) { h.runCeph().peer.Gossip.Tags.IsRebootPending = true }, "storage harmful", false},
+}
+
+func TestVerdict(t *testing.T) {
+	for name, want := range verdicts {
+		synctest.Test(t, func(t *testing.T) {
+			var host mockHost
+			judge := host.newJudge()
+			isConfirmed := func() bool { return !host.isSilent }
+			judge.JudgeReboot(t.Context(), isConfirmed) // no later verdict may rest on this one
+			want.change(&host)
+			var found []string
+			for _, o := range judge.JudgeReboot(t.Context(), isConfirmed).Obstacles {
+				found = append(found, fmt.Sprint(o.Cause, " ", o.Risk))
+			}
+			if got := strings.Join(found, ", "); got != want.reboot {
+				t.Errorf("%s: the obstacles to a reboot are %q, want %q", name, got, want.reboot)
+			}
+			if why := judge.WhyStaysOn(); (why == "") != want.maySleep {
+				t.Errorf("%s: the obstacle to a sleep is %q", name, why)
+			}
+		})
+	}
+}
+
+func TestConcurrentCallersShareACheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var host mockHost
+		judge := host.runCeph().newJudge()
+		var callers sync.WaitGroup
+		for range 50 {
+			callers.Go(func() { judge.judgeStorage(t.Context()) })
+		}
+		callers.Wait()
+		if host.cephRequests != 2 {
+			t.Errorf("Ceph was asked %d times", host.cephRequests)
+		}
+	})
+}
+
+func TestWatchFollowsCeph(t *testing.T) {
+	host := mockHost{lacksManager: true}
+	judge := host.newJudge()
+	if err := judge.refreshCephStatus(t.Context()); err != nil || judge.DescribeCeph().Faults == "" {
+		t.Errorf("degraded: %+v, %v", judge.DescribeCeph(), err)
+	}
+	host.cephErr = cephstate.ErrNoAnswer
+	if err := judge.refreshCephStatus(t.Context()); err == nil || !judge.DescribeCeph().IsUnreachable {
+		t.Errorf("without an answer: %+v, %v", judge.DescribeCeph(), err)
+	}
+	host.cephErr = cephstate.ErrNoAccess
+	if err := judge.refreshCephStatus(t.Context()); err == nil || judge.DescribeCeph() != nil {
+		t.Errorf("without a key: %+v, %v", judge.DescribeCeph(), err)
+	}
+}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"headroom/cmd/headroom/internal/cli"
+)
+
+func TestDrainWaitFailsOnlyForKnownHarm(t *testing.T) {
+	verdict := func(cause, risk string) string {
+		return fmt.Sprintf(`"shutdown":{"obstacles":[{"cause":%q,"risk":%q,"text":"it is needed"}]}`, cause, risk)
+	}
+	for _, c := range []struct {
+		reply, flags, says string
+		code               int
+	}{
+		{verdict("quorum", "harmful"), "--ignore-storage", "--ignore-quorum", 5},
+		{verdict("quorum", "harmful"), "--ignore-quorum", "drained and empty", 0},
+		{verdict("storage", "harmful"), "--ignore-quorum", "--ignore-storage", 5},
+		{verdict("storage", "harmful"), "--ignore-storage", "drained and empty", 0},
+		{verdict("guests", "harmful"), "--ignore-storage --ignore-quorum", "it is needed", 5},
+		{verdict("storage", "degraded"), "", "may not be safe, because it is needed", 0},
+		{verdict("storage", "unknown"), "", "may not be safe, because it is needed", 0},
+		{`"quorum":{"checked":true,"risk":"it is needed"}`, "", "--ignore-quorum", 5},
+		{`"quorum":{"checked":true}`, "", "too old", 0},
+	} {
+		socket := filepath.Join(t.TempDir(), "s")
+		listener, err := net.Listen("unix", socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			fields := `"draining":true,"known":true`
+			if r.URL.Query().Has("shutdown") {
+				fields += "," + c.reply
+			}
+			fmt.Fprint(w, "{"+fields+"}")
+		})}
+		go func() { _ = server.Serve(listener) }() // ends with Close
+		var output strings.Builder
+		root := newRoot(&output, &output)
+		root.SetArgs(append([]string{"--socket", socket, "drain", "--wait"}, strings.Fields(c.flags)...))
+		err = root.ExecuteContext(t.Context())
+		server.Close()
+		if text := fmt.Sprint(&output, err); cli.ExitCode(err) != c.code || !strings.Contains(text, c.says) {
+			t.Errorf("%+v: exit code %d: %s", c, cli.ExitCode(err), text)
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package rolling
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// lastCheck is a drained host whose agent reports another state when it is asked for its verdict.
+type lastCheck struct {
+	Conductor
+	host  HostRecord
+	state api.Drain
+}
+
+// runStep ends a step as soon as it waits, and returns what it has waited for or failed with.
+func (l *lastCheck) runStep(t *testing.T, step func(context.Context, *HostRecord) (api.RollingStage, error)) (obstacle string) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	l.Report = func(_, text string) {
+		if strings.HasPrefix(text, "waiting: ") {
+			cancel()
+		}
+	}
+	if _, err := step(ctx, &l.host); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+func newLastCheck(t *testing.T) *lastCheck {
+	drained := api.Drain{Draining: true, Known: true, Reason: reasonPrefix + "run"}
+	l := &lastCheck{host: HostRecord{Name: "hv1", Stage: api.StageDraining}, state: drained}
+	l.state.Shutdown = &api.ShutdownVerdict{}
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		reply := json.NewEncoder(w)
+		switch resource := path.Base(r.URL.Path); {
+		case r.URL.Query().Has("shutdown"):
+			_ = reply.Encode(l.state)
+		case resource == "plan":
+			_ = reply.Encode(api.DrainPlan{Fits: true, Shutdown: l.state.Shutdown})
+		case resource == "drain":
+			_ = reply.Encode(drained)
+		case resource == "status":
+			_ = reply.Encode(api.Status{Ready: true, Drain: drained, Reboot: &api.RebootStatus{}})
+		case resource == "health":
+			_ = reply.Encode(map[string]time.Time{"checked_at": time.Now()})
+		default:
+			_ = reply.Encode(nil)
+		}
+	}))
+	t.Cleanup(agent.Close)
+	store, err := OpenFile(filepath.Join(t.TempDir(), "run.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { store.Close() })
+	l.Store, l.Timeout, l.record = store, time.Minute, &Record{ID: "run"}
+	l.Client = api.NewOperatorClient(api.Operator{}, func(ctx context.Context, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", agent.Listener.Addr().String())
+	})
+	return l
+}
+
+func (l *lastCheck) addObstacle(cause api.ShutdownCause, risk api.ShutdownRisk) *lastCheck {
+	l.state.Shutdown.Obstacles = []api.ShutdownObstacle{{Cause: cause, Risk: risk, Text: "needed"}}
+	return l
+}
+
+func (l *lastCheck) serveStorage(risk api.ShutdownRisk) *lastCheck {
+	return l.addObstacle(api.NeededByStorage, risk)
+}
+
+func (l *lastCheck) needVote() *lastCheck {
+	return l.addObstacle(api.NeededByQuorum, api.ShutdownHarmful)
+}
+
+func succeed(context.Context, Target) error { return nil }
+
+func TestUpdateNeedsTheVerdict(t *testing.T) {
+	for name, c := range map[string]struct {
+		change   func(*lastCheck)
+		obstacle string
+	}{
+		"nothing":             {func(*lastCheck) {}, ""},
+		"a VM has started":    {func(l *lastCheck) { l.state.VMs = 1 }, "guests left: 1"},
+		"no list of guests":   {func(l *lastCheck) { l.state.Known = false }, "guests left"},
+		"a lost VM":           {func(l *lastCheck) { l.state.LostVMs = "db" }, "lost db"},
+		"another drain":       {func(l *lastCheck) { l.state.Reason = "other" }, "replaced its drain"},
+		"a guest":             {func(l *lastCheck) { l.addObstacle(api.NeededByGuests, api.ShutdownHarmful) }, "needed"},
+		"the quorum":          {func(l *lastCheck) { l.needVote().IgnoresStorage = true }, "--ignore-quorum"},
+		"an ignored quorum":   {func(l *lastCheck) { l.needVote().IgnoresQuorum = true }, ""},
+		"an older agent":      {func(l *lastCheck) { l.state.Shutdown, l.state.Quorum.Risk = nil, "needed" }, "--ignore-quorum"},
+		"unknown storage":     {func(l *lastCheck) { l.serveStorage(api.ShutdownUnknown) }, "--check"},
+		"checked storage":     {func(l *lastCheck) { l.serveStorage(api.ShutdownUnknown).Check = succeed }, ""},
+		"degraded, but check": {func(l *lastCheck) { l.serveStorage(api.ShutdownDegraded).Check = succeed }, "--ignore-storage"},
+		"needed storage":      {func(l *lastCheck) { l.serveStorage(api.ShutdownHarmful).IgnoresQuorum = true }, "--ignore-storage"},
+		"ignored storage":     {func(l *lastCheck) { l.serveStorage(api.ShutdownHarmful).IgnoresStorage = true }, ""},
+	} {
+		l := newLastCheck(t)
+		c.change(l)
+		var isUpdated atomic.Bool
+		l.Update = func(context.Context, Target) error {
+			isUpdated.Store(true)
+			return nil
+		}
+		if got := l.runStep(t, l.drainAndUpdate); !strings.Contains(got, c.obstacle) || isUpdated.Load() != (c.obstacle == "") {
+			t.Errorf("%s: updated: %v; the obstacle is %q, want %q", name, isUpdated.Load(), got, c.obstacle)
+		}
+	}
+}
+
+func TestDrainNeedsTheVerdictApartFromGuests(t *testing.T) {
+	for cause, waits := range map[api.ShutdownCause]bool{api.NeededByGuests: false, api.NeededByQuorum: true, api.NeededByStorage: true} {
+		l := newLastCheck(t).addObstacle(cause, api.ShutdownHarmful)
+		if got := l.runStep(t, l.awaitDrainable); (got != "") != waits {
+			t.Errorf("%s: %q", cause, got)
+		}
+	}
+}
+
+func TestReturnWaitsForCeph(t *testing.T) {
+	for want, change := range map[string]func(*lastCheck){
+		"":            func(*lastCheck) {},
+		"start osd.2": func(l *lastCheck) { l.state.Shutdown.CephDaemons = []string{"osd.1"} },
+		"needed":      func(l *lastCheck) { l.serveStorage(api.ShutdownDegraded) },
+	} {
+		l := newLastCheck(t)
+		l.state.Shutdown.CephDaemons = []string{"osd.1", "osd.2"}
+		l.runStep(t, l.drainAndUpdate)
+		change(l)
+		if got := l.runStep(t, l.awaitRecovery); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("it waits for %q, want %q", got, want)
+		}
+	}
+}
+
+func TestOlderAgentBesideCephNeedsACheck(t *testing.T) {
+	l := newLastCheck(t)
+	l.members = []api.Member{{Name: "hv1"}, {Name: "hv2"}}
+	l.state.Shutdown.CephDaemons = []string{"osd.2"}
+	if err := l.checkBeforeDrain(t.Context(), &l.host, &api.DrainPlan{}); err == nil || !strings.Contains(err.Error(), "--check") {
+		t.Errorf("without a check: %v", err)
+	}
+	l.Check = succeed
+	if err := l.checkBeforeDrain(t.Context(), &l.host, &api.DrainPlan{}); err != nil {
+		t.Errorf("with a check: %v", err)
+	}
+}
