@@ -101,7 +101,9 @@ func (l *loop) hasUntrackedMemory(next *inventory) bool {
 
 // observeMemory notes how much memory the host's own work leaves for VMs, by the last inventory.
 func (l *loop) observeMemory() {
+	l.vms.ExpectOwnMemory(l.a.gate.ExpectOwnMemory())
 	if inv := &l.inventory; inv.err == nil && inv.hostErr == nil {
+		l.a.gate.ObserveOwnMemory(l.vms.OwnMemory())
 		reserve := float64(l.a.config().Planner.ReserveMemoryMiB)
 		l.memoryFloor.Observe(inv.at, l.vms.CapacityMemory(reserve)-reserve)
 	}

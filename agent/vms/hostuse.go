@@ -29,6 +29,7 @@ type hostUse struct {
 
 	memory         float64 // that the host uses itself, in MiB
 	memorySeconds  float64 // that were averaged, up to memoryAverage
+	expectedMemory float64 // see Monitor.ExpectOwnMemory
 	lastMemory     float64 // the latest reading
 	isMemoryRising bool    // while memory follows a rise of more than memoryJitter
 	isMemoryHeld   bool    // see Monitor.HoldOwnMemory

@@ -45,6 +45,9 @@ type state struct {
 	WasDrained bool   `json:"was_drained,omitempty"`
 	RecentVMs  int    `json:"recent_vms,omitempty"`
 
+	// BootedAt is when the agent first ran after the latest reboot, with or without a drain.
+	BootedAt time.Time `json:"booted_at,omitzero"`
+
 	Crashes   int       `json:"crashes,omitempty"`
 	CrashedAt time.Time `json:"crashed_at,omitzero"`
 	// AwaitedVMs is how many VMs ran before the reboot; 0: they run again, or are no longer defined here.
@@ -61,6 +64,9 @@ type Gate struct {
 	peakAt time.Time
 	// arrivals has the time at which each VM last migrated to this host.
 	arrivals *journalmap.Map[planner.VMID, time.Time]
+	// ownMemory has a day's samples of the memory that the host uses itself, in MiB.
+	ownMemory       *journalmap.Map[timeOfDay, int]
+	memorySampledAt time.Time
 }
 
 // Open reads the state from the journal, and finds out by the boot ID whether the host has rebooted or crashed.
@@ -74,9 +80,13 @@ func Open(j journalmap.Journal, bootID string) (*Gate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read which VMs have migrated to this host: %w", err)
 	}
-	g := &Gate{stored: stored, arrivals: arrivals, peakAt: time.Now()}
+	ownMemory, err := journalmap.Open[timeOfDay, int](j, "own-memory/")
+	if err != nil {
+		return nil, fmt.Errorf("read how much memory this host usually needs: %w", err)
+	}
+	g := &Gate{stored: stored, arrivals: arrivals, peakAt: time.Now(), ownMemory: ownMemory, memorySampledAt: time.Now().Add(time.Minute)}
 	g.stored.Edit(editState(func(s *state) {
-		if s.BootID != "" && bootID != "" && s.BootID != bootID && !s.WasDrained {
+		if s.BootID != "" && bootID != "" && s.BootID != bootID {
 			s.noteReboot(time.Now().UTC())
 		}
 		s.BootID, s.HasStopped = bootID, false
@@ -85,6 +95,10 @@ func Open(j journalmap.Journal, bootID string) (*Gate, error) {
 }
 
 func (s *state) noteReboot(now time.Time) {
+	s.BootedAt = now
+	if s.WasDrained {
+		return
+	}
 	s.RebootedAt, s.AwaitedVMs = now, s.RecentVMs
 	if s.HasStopped {
 		return
@@ -131,7 +145,7 @@ func (g *Gate) Observe(o Observation) error {
 			s.AwaitedVMs = 0
 		}
 	}))
-	return errors.Join(g.stored.Flush(), g.arrivals.Flush())
+	return errors.Join(g.stored.Flush(), g.arrivals.Flush(), g.ownMemory.Flush())
 }
 
 // NoteArrival notes that a VM has migrated to this host.
@@ -152,7 +166,7 @@ func (g *Gate) NoteManualDeparture() {
 	g.stored.Edit(editState(func(s *state) { s.EmptiedAt = time.Now().UTC() }))
 }
 
-// SetCordon closes the host to VMs, or opens it. Opening also ends each wait of WhyAvoided.
+// SetCordon closes the host to VMs, or opens it. Opening also ends each wait of WhyAvoided, and that of ExpectOwnMemory.
 func (g *Gate) SetCordon(isOn bool, reason string) (api.Cordon, error) {
 	if len(reason) > maxReason || strings.ContainsFunc(reason, unicode.IsControl) {
 		return api.Cordon{}, fmt.Errorf("%w: give a reason of one line and at most %d bytes", api.ErrInvalid, maxReason)
