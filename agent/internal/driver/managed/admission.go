@@ -97,8 +97,16 @@ func (d *Driver) logWarning(vm planner.VMID, warning string) {
 	}
 }
 
-// CheckAccess only has warnings, because a manager defines shared storage once for all its hosts.
-func (d *Driver) CheckAccess(ctx context.Context, need planner.Need, _ safety.Depth) (verdict safety.Verdict) {
+// StorageChecker is a Manager that knows whether this host reaches the shared storage of another host's guest.
+type StorageChecker interface {
+	CheckStorage(ctx context.Context, need *planner.Need, depth safety.Depth) safety.Verdict
+}
+
+// CheckAccess compares no identities, because a manager defines shared storage once for all its hosts.
+func (d *Driver) CheckAccess(ctx context.Context, need planner.Need, depth safety.Depth) (verdict safety.Verdict) {
+	if checker, ok := d.manager.(StorageChecker); ok {
+		verdict = checker.CheckStorage(ctx, &need, depth)
+	}
 	verdict.AddUncheckedNetworks(ctx, driver.HardwareOf(&need).Claims, d.manager.FindNetwork)
 	return verdict
 }

@@ -38,10 +38,11 @@ var containerSettings = safety.NewSchema(map[safety.Class]string{
 
 // hostUse is what the settings of a guest use of its node.
 type hostUse struct {
-	unknown []string            // keys
-	files   map[string][]string // volume IDs or paths, by key
-	rawKey  string
-	raw     safety.RawUse
+	unknown  []string            // keys
+	files    map[string][]string // volume IDs or paths, by key
+	storages []string
+	rawKey   string
+	raw      safety.RawUse
 	// hasVirGL means a display whose state QEMU cannot migrate.
 	hasVirGL bool
 	// bridges says where each of the guest's bridges leads, unless bridgesErr is set.
@@ -56,7 +57,7 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 	if isContainer(reference) {
 		schema = containerSettings
 	}
-	use := hostUse{files: map[string][]string{}, bridges: map[string]safety.Reach{}}
+	use := hostUse{files: map[string][]string{}, bridges: map[string]safety.Reach{}, storages: d.listStorages()}
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
 		value := string(d.config[key])
 		switch class := schema.Classify(key); {
@@ -119,6 +120,7 @@ func (u *hostUse) addToDomain(dom *platform.Domain) {
 			safety.ClaimFile(dom, name, key)
 		}
 	}
+	claimStorages(dom, u.storages)
 	safety.ClaimRaw(dom, u.rawKey, u.raw)
 	if u.hasVirGL && dom.State != platform.ShutOff {
 		dom.Block("its display virtio-gl cannot migrate live: choose another display and restart it, or shut it down and use --offline")

@@ -1,0 +1,31 @@
+package proxmox
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"headroom/agent/internal/safety"
+	"headroom/planner"
+)
+
+func TestInactiveSharedStorageRefusesAGuest(t *testing.T) {
+	const ceph = `[{"storage":"ceph","node":"a","plugintype":"rbd","content":"images","shared":1,"status":%q}]`
+	for resources, want := range map[string]string{
+		fmt.Sprintf(ceph, "available"): "[] []",
+		fmt.Sprintf(ceph, "unknown"):   "[its storage ceph is not active",
+		"[]":                           "[] [access to its storage is not checked",
+	} {
+		api := answers{"config": `{"scsi0":"ceph:vm-100-disk-0,size=1G"}`}
+		m := newNode(t, api)
+		var need planner.Need
+		for _, claim := range readFirst(t, m).Hardware.Claims {
+			need.Hardware.Claims = append(need.Hardware.Claims, planner.Claim(claim))
+		}
+		api["resources"] = resources
+		verdict := m.CheckStorage(t.Context(), &need, safety.DepthExact)
+		if got := fmt.Sprint(verdict.Problems, verdict.Warnings); !strings.HasPrefix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
