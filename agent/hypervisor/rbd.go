@@ -12,6 +12,7 @@ import (
 	"libvirt.org/go/libvirtxml"
 
 	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/netdisk"
 	"headroom/agent/internal/support/ceph"
 )
 
@@ -85,6 +86,9 @@ func joinMonitors(hosts []libvirtxml.DomainDiskSourceHost) string {
 // connectToCeph connects as QEMU would on this host. For a private secret, the error wraps ceph.ErrUnavailable.
 func (d *Libvirt) connectToCeph(ctx context.Context, login rbdLogin) (*ceph.Session, error) {
 	access := login.access
+	if !netdisk.IsTrustedConfig(access.ConfigFile) {
+		return nil, fmt.Errorf("%w: the agent reads Ceph's configuration only from /etc/ceph/*.conf", ceph.ErrUnavailable)
+	}
 	if login.secretUUID != "" || login.secretUsage != "" {
 		var err error
 		access.Key, err = askDriver(ctx, d, "secret "+login.secretUUID+login.secretUsage, login.readKey)
@@ -117,5 +121,8 @@ func (l rbdLogin) readSecretValue(c *libvirt.Connect) (value []byte, err error) 
 		return nil, err
 	}
 	defer func() { _ = secret.Free() }() // fails only for a secret that is not one
+	if usage, err := secret.GetUsageType(); err != nil || usage != libvirt.SECRET_USAGE_TYPE_CEPH {
+		return nil, errors.Join(errors.New("libvirt's secret is not of the type ceph"), err)
+	}
 	return secret.GetValue(0)
 }

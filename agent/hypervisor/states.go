@@ -18,7 +18,11 @@ func (d *Libvirt) checkState(ctx context.Context, dom *Domain) {
 		has.Libvirt = safety.ParseVersion(info.Version)
 		has.Machine = safety.ParseVersion(dom.MachineType[strings.LastIndex(dom.MachineType, "-")+1:])
 	}
-	if err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); err != nil {
+	switch err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); {
+	case err == nil:
+	case state == safety.IOError: // failed storage does not tie it to this host
+		dom.BlockMigration(err.Error())
+	default:
 		dom.Block(err.Error())
 	}
 }

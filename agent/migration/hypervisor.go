@@ -377,7 +377,7 @@ func (m *Manager) destroyCopy(ctx context.Context, e negotiate.DestroyCopy, stan
 		m.submit(now)
 		return
 	}
-	if err := m.removeCopy(ctx, e.VM, standby); err != nil {
+	if err := m.removeCopy(ctx, e.VM, standby); err != nil && !errors.Is(err, hypervisor.ErrNoSuchDomain) { // libvirt may be faster
 		m.submit(task{vm: e.VM, destination: negotiate.ActionFailed{VM: e.VM, Err: err.Error()}})
 		return
 	}

@@ -48,7 +48,8 @@ func parseLinks(text string) (links Links) {
 func TestPathsAreFollowedToThePhysicalPort(t *testing.T) {
 	const ovs = "ovs-system openvswitch down mtu=1000; eth device master=ovs-system;"
 	for name, c := range map[string]struct{ links, want string }{
-		"VLAN on a bond":              {"br bridge; b.7 vlan link=b master=br; b bond; eth device master=b mtu=1400; spare device master=b down", "[VLAN 7] 1400"},
+		"VLAN on a bond": {"br bridge; b.7 vlan link=b master=br; b bond;" +
+			"eth device master=b mtu=1400; spare device master=b down", "[VLAN 7] 1400"},
 		"vnet on a VLAN-aware bridge": {"br bridge; vmbr0.10 vlan link=vmbr0 master=br; vmbr0 bridge; eth device master=vmbr0", "[VLAN 10] 1500"},
 		"vnet on a veth pair": {"br bridge; ln veth link=pr master=br; pr veth link=ln master=v10 mtu=1300; v10 bridge;" +
 			"eth.10 vlan link=eth master=v10; eth device", "[VLAN 10] 1300"},

@@ -92,6 +92,9 @@ func (c *Checker) recallAnswer(q *query) (answer, bool) {
 	if isAboutImage {
 		return last, last.image == q.disk.Image && age < freshAge
 	}
+	if last.err != nil { // a VM must not stay blocked for long after a recovery
+		return last, age < min(q.maxAge, surveyAge)
+	}
 	return last, age < q.maxAge
 }
 
@@ -136,6 +139,7 @@ func (c *Checker) findAnswer(ctx context.Context, q *query) answer {
 
 func (c *Checker) askStorage(ctx context.Context, q *query) (identity, error) {
 	whyUnproven := q.disk.explainNoLogin(q.asker)
+	isDenied := false
 	if whyUnproven == "" {
 		id, err := c.identifyImage(ctx, q.disk)
 		switch {
@@ -145,15 +149,13 @@ func (c *Checker) askStorage(ctx context.Context, q *query) (identity, error) {
 			return identity{}, errNoAnswer
 		case errors.Is(err, ceph.ErrNotFound):
 			return identity{}, fmt.Errorf("the image is %w: check its name, and which cluster this host reaches", ceph.ErrNotFound)
-		case q.asker == asSource, errors.Is(err, ceph.ErrUnavailable): // a running QEMU needs no new login
-			whyUnproven = err.Error()
-		case errors.Is(err, ceph.ErrDenied):
-			return identity{}, fmt.Errorf("%w: compare the value of libvirt's secret and ceph.conf on both hosts", ceph.ErrDenied)
+		case q.asker == asSource, errors.Is(err, ceph.ErrUnavailable), errors.Is(err, ceph.ErrDenied): // a running QEMU needs no new login
+			whyUnproven, isDenied = err.Error(), errors.Is(err, ceph.ErrDenied)
 		default:
 			return identity{}, err
 		}
 	}
 	found, err := inspectServers(ctx, q.disk.Storage, q.asker)
-	found.whyUnproven = whyUnproven
+	found.whyUnproven, found.IsDenied = whyUnproven, isDenied
 	return found, err
 }

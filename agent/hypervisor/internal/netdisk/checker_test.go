@@ -54,6 +54,7 @@ func TestImagesAreCompared(t *testing.T) {
 		"other image":   {destination: mockCeph{idSuffix: "2"}, problem: "another image"},
 		"no image":      {destination: mockCeph{err: ceph.ErrNotFound}, problem: "not found"},
 		"wrong key":     {destination: mockCeph{err: ceph.ErrDenied}, problem: "denied"},
+		"no cephx":      {source: mockCeph{err: ceph.ErrDenied}, destination: mockCeph{err: ceph.ErrDenied}, warning: "denied"},
 		"no answer":     {destination: mockCeph{hangs: true}, problem: "does not answer"},
 		"no client":     {destination: mockCeph{err: ceph.ErrUnavailable}, warning: "no usable Ceph client"},
 		"blind source":  {source: mockCeph{err: ceph.ErrUnavailable}, warning: "on the VM's host"},

@@ -62,6 +62,8 @@ type identity struct {
 	// ImageID includes the pool's ID.
 	ImageID   string   `json:"image_id,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
+	// IsDenied means that Ceph refuses the agent's login, as a cluster without cephx does.
+	IsDenied bool `json:"denied,omitempty"`
 
 	// whyUnproven says why ImageID is empty.
 	whyUnproven string
@@ -70,6 +72,7 @@ type identity struct {
 var (
 	errOtherCluster = errors.New("this host reaches another Ceph cluster than the VM's host: compare ceph.conf and the monitors' addresses on both")
 	errOtherImage   = errors.New("the name now belongs to another image than the one that the VM has open: restore the name, or shut the VM down")
+	errDenied       = errors.New("access to Ceph is denied here: compare the value of libvirt's secret and ceph.conf on both hosts")
 	errOtherServers = errors.New("its servers have other addresses here than on the VM's host: make both hosts use the same ones")
 )
 
@@ -80,6 +83,8 @@ func compareIdentities(protocol Protocol, here, source identity) error {
 	switch {
 	case hasFSIDs && here.FSID != source.FSID:
 		return errOtherCluster
+	case here.IsDenied && !source.IsDenied:
+		return errDenied
 	case hasImageIDs && here.ImageID != source.ImageID:
 		return errOtherImage
 	case hasImageIDs:

@@ -25,7 +25,6 @@ const (
 var standardPorts = map[Protocol][]string{RBD: {"3300", "6789"}, iSCSI: {"3260"}, nbd: {"10809"}, nfs: {"2049"}, gluster: {"24007"}}
 
 var (
-	// A configuration can make librados load code, and other hosts can write to shared directories.
 	trustedConfig = regexp.MustCompile(`^(/etc/ceph/[\w.-]+\.conf)?$`)
 	plainUser     = regexp.MustCompile(`^[\w.@-]*$`)
 	serverForm    = regexp.MustCompile(`^(?:([\w.-]+)|\[([0-9a-fA-F:.]+)\])(?::([0-9]+))?$`)
@@ -35,6 +34,10 @@ var (
 	bareIPv6     = regexp.MustCompile(`(^|[\s,;"])[0-9a-fA-F]*:[0-9a-fA-F]*:`)
 	fsidForm     = regexp.MustCompile(`[0-9a-f-]{36}`)
 )
+
+// IsTrustedConfig reports whether the agent may use a configuration of Ceph that a VM names. Such a file can make
+// librados load code, and other hosts can write to shared directories.
+func IsTrustedConfig(path string) bool { return trustedConfig.MatchString(path) }
 
 // server has no port if the protocol's default applies.
 type server struct{ host, port string }
@@ -61,7 +64,7 @@ func (s Storage) explainNoLogin(asker role) string {
 	switch {
 	case s.Protocol != RBD:
 		return "the agent has no client for that protocol"
-	case !trustedConfig.MatchString(s.ConfigFile):
+	case !IsTrustedConfig(s.ConfigFile):
 		return "the agent reads Ceph's configuration only from /etc/ceph/*.conf"
 	case !plainUser.MatchString(s.User):
 		return "the name of Ceph's user has special characters"
@@ -77,7 +80,7 @@ func (s Storage) explainNoLogin(asker role) string {
 
 // findServers returns those of the definition, or else the monitors and the cluster's ID from ceph.conf.
 func (s Storage) findServers() (servers []server, fsid string) {
-	if s.Servers != "" || s.Protocol != RBD || !trustedConfig.MatchString(s.ConfigFile) {
+	if s.Servers != "" || s.Protocol != RBD || !IsTrustedConfig(s.ConfigFile) {
 		return parseServers(s.Servers), ""
 	}
 	file, err := os.Open(cmp.Or(s.ConfigFile, defaultConfig))

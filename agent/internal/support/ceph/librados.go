@@ -112,6 +112,9 @@ func (c *client) applyAccess(access Access) *Error {
 			settings[name] = value
 		}
 	}
+	if access.Key != "" && access.Monitors != "" { // another host may have named them, and a monitor can configure its clients
+		settings["auth_client_required"] = "cephx"
+	}
 	for name, value := range settings {
 		if failure := checkResult(C.call_conf_set(c.cluster, C.CString(name), C.CString(value)), "set "+name); failure != nil {
 			return failure
