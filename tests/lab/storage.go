@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"time"
 )
 
@@ -95,10 +96,16 @@ func (h *Host) startDaemon(ctx context.Context, program, volume string, args ...
 		return err
 	}
 	log := storageLog(program)
-	if _, err := h.Exec(ctx, append([]string{program, "-f", file, "-l", log}, args...)...); err != nil {
+	if _, err := h.Exec(ctx, append([]string{program, "-f", file, "-l", log, "-p", "/run/" + program + ".pid"}, args...)...); err != nil {
 		return fmt.Errorf("%w: see %s", err, h.OutsidePath(log))
 	}
 	return nil
+}
+
+// SignalStorage sends a signal to the server of ShareStorage on this host. SIGSTOP stalls the storage.
+func (h *Host) SignalStorage(ctx context.Context, signal syscall.Signal) error {
+	_, err := h.Exec(ctx, "sh", "-c", fmt.Sprintf("kill -%d $(cat /run/glusterfsd.pid)", signal))
+	return err
 }
 
 func storageLog(program string) string { return "/var/log/libvirt/" + program + ".log" }

@@ -100,7 +100,7 @@ func compareStates(got []listedVM, vms []*vm) error {
 func (p *play) recordMigration(v *vm, to *host) {
 	p.result.Migrations++
 	p.addNote("%s migrated to %s", v.name, to)
-	if v.layout != sharedImage && (v.replaced == nil || v.replaced.path != v.disk.path) {
+	if !v.layout.isShared() && (v.replaced == nil || v.replaced.path != v.disk.path) {
 		p.staleCopies = append(p.staleCopies, staleCopy{v.disk, v})
 	}
 	v.replaced = nil

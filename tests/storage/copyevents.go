@@ -29,6 +29,8 @@ var kindOfFault = map[fault]Kind{
 	sourceLibvirtdRestarts:      kindLibvirtd,
 	destinationLibvirtdRestarts: kindLibvirtd,
 	destinationVanishes:         kindVanishing,
+	storageStalls:               kindStall,
+	stalledCopyIsCancelled:      kindStall,
 }
 
 // disturbCopy causes one of those faults, unless the migration is over.
@@ -52,6 +54,8 @@ func (p *play) disturbCopy(ctx context.Context, v *vm, to *host, step Step) erro
 		return p.restartLibvirtd(ctx, to)
 	case destinationVanishes:
 		return p.isolateDestination(ctx, v, to, step)
+	case storageStalls, stalledCopyIsCancelled:
+		return p.stallDuringCopy(ctx, v, step)
 	case operatorEdits:
 		p.noteRefusal(v.editDefinition(ctx, step))
 	case pauseToggles:

@@ -24,6 +24,8 @@ type definition struct {
 	Disks []struct {
 		Source struct {
 			File string `xml:"file,attr"`
+			// Name is that of an RBD image.
+			Name string `xml:"name,attr"`
 		} `xml:"source"`
 		Target struct {
 			Name string `xml:"dev,attr"`
@@ -144,7 +146,7 @@ func (p *play) restoreVM(ctx context.Context, v *vm, step Step) error {
 	if err := v.host().run(ctx, "virsh undefine %s", v.name); err != nil {
 		return err
 	}
-	if v.layout == sharedImage {
+	if v.layout.isShared() {
 		v.disk.host = p.hosts[step.hops]
 	}
 	v.config = configuration{}

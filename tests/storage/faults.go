@@ -9,7 +9,7 @@ import (
 )
 
 // sentBytesAt is how much the source has sent at each moment, unless the handover comes first.
-var sentBytesAt = map[moment]int{early: 200 << 10, late: 1100 << 10, handover: math.MaxInt}
+var sentBytesAt = map[moment]int{atOnce: -1, early: 200 << 10, late: 1100 << 10, handover: math.MaxInt}
 
 // migrateWithFault starts a migration on a slow link, causes the step's fault, and waits for the outcome.
 func (p *play) migrateWithFault(ctx context.Context, v *vm, to *host, command string, step Step) error {

@@ -74,7 +74,7 @@ disk() {
   echo "<disk type='file'><driver type='${2##*.}' cache='$cache'/><source file='$2'/><target dev='$1'/></disk>"
 }
 
-# define_vm VM PATH [DEVICES]
+# define_vm VM PATH [DEVICES] takes the XML in boot_disk instead of PATH, if that is set.
 define_vm() {
   virsh define /dev/stdin <<END
 <domain type='qemu'>
@@ -86,7 +86,7 @@ define_vm() {
   <pm><suspend-to-mem enabled='yes'/></pm>
   <devices>
     <emulator>$emulator</emulator>
-    $(disk vda $2) $3
+    ${boot_disk:-$(disk vda $2)} $3
     <panic model='isa'/>
     <serial type='unix'><source mode='bind' path='/var/log/libvirt/console/$1.sock'/></serial>
     <controller type='usb' model='none'/>
@@ -148,6 +148,13 @@ create_symlink() {
 create_shared() {
   new_image $shared/$1.raw raw $2
   define_vm $1 $shared/$1.raw
+  virsh start $1
+}
+
+# create_rbd also takes PATH and the disk's XML.
+create_rbd() {
+  new_image $3 raw $2
+  boot_disk=$4 define_vm $1
   virsh start $1
 }
 

@@ -45,6 +45,10 @@ type generator struct {
 // Generate returns the history of a seed.
 func Generate(seed uint64) History {
 	g := generator{random: rand.New(rand.NewPCG(seed, 0))}
+	if seed >= FirstStallSeed {
+		g.addStalls()
+		return g.history
+	}
 	if seed >= FirstGuestSeed {
 		g.addEpisodes(seed)
 		return g.history

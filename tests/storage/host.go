@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headroom/tests/cluster"
+	"headroom/tests/lab"
 )
 
 //go:embed functions.sh
@@ -33,6 +34,8 @@ type host struct {
 	// rootHolder is the process through which root leads.
 	rootHolder *exec.Cmd
 	env        []string
+	// cephConfig is the path of the administrator's ceph.conf, once the site has Ceph.
+	cephConfig string
 }
 
 func (h *host) String() string { return h.Host.Name() }
@@ -92,6 +95,9 @@ func (h *host) findDisk(vm string) (file, error) {
 	if err := h.readXML(definitionPath(vm), &domain); err != nil {
 		return file{}, err
 	}
+	if len(domain.Disks) > 0 && domain.Disks[0].Source.Name != "" {
+		return file{host: h, path: h.formatRBDPath(domain.Disks[0].Source.Name)}, nil
+	}
 	return h.findFile(domain.bootImage())
 }
 
@@ -112,6 +118,9 @@ func (h *host) readSnapshot(ctx context.Context, vm string, s snapshot) (content
 func (h *host) readImage(ctx context.Context, path string, options ...string) (content, error) {
 	export := filepath.Join(h.Host.Dir(), "export.raw")
 	defer os.Remove(export)
+	if strings.HasPrefix(path, lab.SharedImages) { // the page cache may be from before another host's writes
+		options = append(options, "-T", "none")
+	}
 	command := append([]string{"qemu-img", "convert", "-U", "-O", "raw", path, export}, options...)
 	if _, err := h.Host.Exec(ctx, command...); err != nil {
 		return content{}, err

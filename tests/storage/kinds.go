@@ -6,6 +6,7 @@ type Kind string
 // A step has one of these kinds if it tries to move such a VM.
 const (
 	kindShared     Kind = "shared storage"
+	kindRBD        Kind = "RBD image"
 	kindExported   Kind = "exported base image"
 	kindUnreadable Kind = "template of an unreadable clone"
 	kindSwapped    Kind = "swapped base images"
@@ -22,10 +23,11 @@ const (
 	kindStateChange Kind = "suspend or resume during a copy"
 	kindLibvirtd    Kind = "restart of libvirtd"
 	kindVanishing   Kind = "vanishing destination"
+	kindStall       Kind = "stalled storage"
 	kindRolling     Kind = "rolling run"
 )
 
-// Kinds lists all kinds.
+// Kinds lists the kinds of the seeds from FirstGuestSeed up to FirstStallSeed.
 var Kinds = []Kind{
 	kindShared, kindExported, kindUnreadable, kindSwapped, kindPaused, kindSleeping, kindCrashed, kindRestored,
 	kindHotPlug, kindEdit, kindStateChange, kindLibvirtd, kindVanishing, kindRolling,
@@ -36,6 +38,7 @@ func (p *play) noteDepartures(vms ...*vm) {
 	for _, v := range vms {
 		for kind, applies := range map[Kind]bool{
 			kindShared:     v.layout == sharedImage,
+			kindRBD:        v.layout == rbdImage,
 			kindExported:   v.layout == overlayOnExport,
 			kindUnreadable: v.hasHiddenClone,
 			kindSwapped:    v.layout == twoOverlays && v.replaced != nil,

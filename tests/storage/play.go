@@ -96,6 +96,8 @@ func (p *play) apply(ctx context.Context, step Step) error {
 		return v.host().restartAgent(ctx)
 	case migrate:
 		return p.migrate(ctx, v, step)
+	case migrateInStall:
+		return p.migrateInStall(ctx, v, step)
 	case drain:
 		return p.drain(ctx, v.host(), step)
 	case pruneInOutage:

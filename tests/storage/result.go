@@ -21,6 +21,8 @@ const (
 	guestHarmed       violation = "a guest was changed"
 	writesStalled     violation = "a guest's writes have stalled"
 	brokenDryRun      violation = "an action differs from its dry run"
+	ranTwice          violation = "a VM runs on two hosts"
+	slowCancel        violation = "a cancelled migration holds up its source"
 	noProgress        violation = "no progress"
 )
 

@@ -13,6 +13,7 @@ import (
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
+	"headroom/tests/lab/ceph"
 	"headroom/tests/lab/tiny"
 )
 
@@ -42,6 +43,9 @@ type site struct {
 	lab     *lab.Lab
 	cluster *cluster.Cluster
 	hosts   []*host
+	// ceph is nil until a history needs it. rbdImages counts its images, which are never deleted.
+	ceph      *ceph.Cluster
+	rbdImages int
 }
 
 // start builds the site. The caller must call stop, also after an error.

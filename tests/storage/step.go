@@ -73,6 +73,8 @@ const (
 	restore         action = "restore"
 	restartLibvirtd action = "restart-libvirtd"
 	maintain        action = "maintain"
+	// migrateInStall requests a migration while the VM's storage stalls.
+	migrateInStall action = "migrate-in-stall"
 )
 
 // layout is the storage of a new VM. functions.sh has a function create_LAYOUT for each.
@@ -85,9 +87,12 @@ const (
 	overlayOnSymlink layout = "symlink"
 	twoOverlays      layout = "pair"
 	sharedImage      layout = "shared"
+	rbdImage         layout = "rbd"
 	// overlayOnExport has its base in a directory that h0 exports, h1 mounts, and h2 has for itself.
 	overlayOnExport layout = "exported"
 )
+
+func (l layout) isShared() bool { return l == sharedImage || l == rbdImage }
 
 // fault is what happens during a migration.
 type fault string
@@ -109,12 +114,16 @@ const (
 	sourceLibvirtdRestarts      fault = "restart-source-libvirtd"
 	destinationLibvirtdRestarts fault = "restart-destination-libvirtd"
 	destinationVanishes         fault = "isolate-destination"
+
+	storageStalls          fault = "stall"
+	stalledCopyIsCancelled fault = "stall-and-cancel"
 )
 
 // moment is when a fault happens.
 type moment string
 
 const (
+	atOnce   moment = "at once"
 	early    moment = "early"
 	late     moment = "late"
 	handover moment = "at the handover"
@@ -132,7 +141,7 @@ func (s Step) String() string {
 		text += " from " + s.template
 	case write:
 		text += fmt.Sprint(" block ", s.block)
-	case migrate:
+	case migrate, migrateInStall:
 		text += fmt.Sprintf(" to host +%d", s.hops)
 	case drain, killAgent, restartLibvirtd, maintain:
 		text += "'s host"

@@ -17,6 +17,9 @@ func (p *play) create(ctx context.Context, step Step) error {
 		value = baseStamp
 	}
 	p.vms = append(p.vms, &vm{name: step.vm, content: filledWith(value), layout: step.layout, state: running, disk: file{host: h}})
+	if step.layout == rbdImage {
+		return p.createOnRBD(ctx, h, step)
+	}
 	return h.run(ctx, "create_%s %s %d", step.layout, step.vm, value)
 }
 
