@@ -24,18 +24,20 @@ func TestDiskCountersHaveLimitsAndStorage(t *testing.T) {
 	dom := Domain{ID: "a", PID: 7, Disks: []Disk{
 		{Target: "vda", Source: "rbd:vms/a", Identity: "network:rbd:vms/a"},
 		{Target: "vdb", Source: "/moose/b", Identity: "path:/moose/b"},
-		{Target: "vdc", Source: "/local/c"},
+		{Target: "vdc", Source: "c", Pool: "local"},
 		{Target: "vdc", Source: "/moose/base", Identity: "path:/moose/base", IsBacking: true},
 		{Target: "sda"},
 	}}
+	d.definitions.notePaths("a", []layer{{Disk: dom.Disks[2], path: "/local/c"}, {Disk: dom.Disks[3], path: "/moose/base"}})
 	got := d.describeBlocks(&dom, []libvirt.DomainStatsBlock{
 		{Name: "vda", RdReqsSet: true, RdReqs: 1, WrReqs: 2, RdBytes: 10, WrBytes: 20, RdTimes: 100, WrTimes: 50, FlTimes: 150},
 		{Name: "vdb", RdReqsSet: true}, {Name: "vdc", RdReqsSet: true}, {Name: "sda", RdReqsSet: true},
 	})
 	want := []platform.DiskStats{
 		{Target: "vda", Requests: 3, Bytes: 30, Time: 300, SharedStorage: "rbd:vms", MaxIOPS: 100, Writes: 2, WrittenBytes: 20, Origin: "7",
+			WriteTime: 50, FlushTime: 150, Protocol: platform.ProtocolCeph,
 			Limits: platform.IOLimits{Read: platform.IOLimit{IOPS: 300}, Write: platform.IOLimit{IOPS: 100}}},
-		{Target: "vdb", SharedStorage: "/moose", MaxBytesPerSecond: 900, Origin: "7", Location: "/moose",
+		{Target: "vdb", SharedStorage: "/moose", MaxBytesPerSecond: 900, Origin: "7", Location: "/moose", SharedPath: "/moose/b",
 			Limits: platform.IOLimits{Total: platform.IOLimit{BytesPerSecond: 900}}},
 		{Target: "vdc", Origin: "7", Location: "/local"},
 	}

@@ -12,6 +12,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/support/blockdev"
 	"headroom/agent/platform"
 )
 
@@ -38,7 +39,7 @@ func (d *Libvirt) readDiskStats(c *libvirt.Connect) (map[string][]platform.DiskS
 	for i := range running {
 		id, _ := running[i].GetUUIDString() // no VM has the ID ""
 		if dom, isSettled := d.findSettled(id); isSettled {
-			if disks := d.describeBlocks(&dom, readBlocks(c, &running[i])); len(disks) > 0 {
+			if disks := d.describeBlocks(&dom, readBlocks(&dom, &running[i])); len(disks) > 0 {
 				out[id] = disks
 			}
 		}
@@ -47,21 +48,36 @@ func (d *Libvirt) readDiskStats(c *libvirt.Connect) (map[string][]platform.DiskS
 	return out, nil
 }
 
-// readBlocks returns nothing if the VM cannot be read. Each VM has its own call, so that the time of its counters
-// is known, and one that stops meanwhile does not fail the others.
-func readBlocks(c *libvirt.Connect, x *libvirt.Domain) []libvirt.DomainStatsBlock {
-	stats, err := c.GetAllDomainStats([]*libvirt.Domain{x}, libvirt.DOMAIN_STATS_BLOCK, libvirt.CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT)
-	if err != nil || len(stats) == 0 {
+// readBlocks returns nothing while the VM's monitor is busy. It must not use libvirt's bulk statistics: they include
+// the size of each image, for which QEMU's main loop waits on the storage, and with it the whole guest.
+func readBlocks(dom *Domain, x *libvirt.Domain) (blocks []libvirt.DomainStatsBlock) {
+	if control, err := x.GetControlInfo(0); err != nil || control.State != libvirt.DOMAIN_CONTROL_OK {
 		return nil
 	}
-	_ = stats[0].Domain.Free() // fails only for a domain that is not one
-	return stats[0].Block
+	isRead := map[string]bool{}
+	for _, disk := range dom.Disks {
+		if isRead[disk.Target] || disk.Source == "" || disk.Target == "" {
+			continue
+		}
+		isRead[disk.Target] = true
+		stats, err := x.BlockStatsFlags(disk.Target, 0)
+		if err != nil {
+			continue // it was detached, or only a snapshot has it
+		}
+		blocks = append(blocks, libvirt.DomainStatsBlock{
+			Name: disk.Target, RdReqsSet: stats.RdReqSet,
+			RdReqs: uint64(stats.RdReq), RdBytes: uint64(stats.RdBytes), RdTimes: uint64(stats.RdTotalTimes),
+			WrReqs: uint64(stats.WrReq), WrBytes: uint64(stats.WrBytes), WrTimes: uint64(stats.WrTotalTimes),
+			FlReqs: uint64(stats.FlushReq), FlTimes: uint64(stats.FlushTotalTimes),
+		})
+	}
+	return blocks
 }
 
 // describeBlocks leaves out empty drives, and disks without counters.
 func (d *Libvirt) describeBlocks(dom *Domain, blocks []libvirt.DomainStatsBlock) (out []platform.DiskStats) {
 	now := time.Now()
-	limits := d.definitions.findTuning(dom.ID).limits
+	tuning := d.definitions.findTuning(dom.ID)
 	for i := range blocks {
 		block := &blocks[i]
 		top := slices.IndexFunc(dom.Disks, func(disk Disk) bool { return disk.Target == block.Name })
@@ -76,12 +92,18 @@ func (d *Libvirt) describeBlocks(dom *Domain, blocks []libvirt.DomainStatsBlock)
 			Time:         time.Duration(block.RdTimes + block.WrTimes + block.FlTimes),
 			Writes:       block.WrReqs,
 			WrittenBytes: block.WrBytes,
+			WriteTime:    time.Duration(block.WrTimes),
+			FlushTime:    time.Duration(block.FlTimes),
+			Flushes:      block.FlReqs,
 			Origin:       fmt.Sprint(dom.PID),
 		}
-		stats.SetLimits(limits[block.Name])
-		path := cmp.Or(block.Path, dom.Disks[top].Path())
+		stats.SetLimits(tuning.limits[block.Name])
+		path := cmp.Or(tuning.paths[block.Name], dom.Disks[top].Path())
 		stats.Devices, stats.SharedStorage = d.locateDisk(&dom.Disks[top], path)
 		stats.Location = findPoolLocation(path)
+		if stats.SharedStorage != "" {
+			stats.Protocol, stats.SharedPath = d.findAccess(&dom.Disks[top], path)
+		}
 		out = append(out, stats)
 	}
 	return out
@@ -109,6 +131,18 @@ func (d *Libvirt) locateDisk(disk *Disk, path string) (devices []string, shared 
 		return location.Devices, ""
 	}
 	return nil, cmp.Or(disk.Pool, location.Name, disk.Source)
+}
+
+// findAccess returns how the host reaches a disk on shared storage.
+func (d *Libvirt) findAccess(disk *Disk, path string) (protocol platform.StorageProtocol, sharedPath string) {
+	if filepath.IsAbs(path) {
+		return d.locator.FindProtocolOfPath(path), path
+	}
+	kind, _, _ := strings.Cut(disk.Source, ":")
+	if disk.Pool != "" {
+		kind, _, _ = strings.Cut(disk.Identity, "/")
+	}
+	return blockdev.FindProtocol(kind), ""
 }
 
 // findPoolLocation returns the directory of an image or a logical volume. It returns "" for directories that list

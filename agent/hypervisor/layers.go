@@ -109,6 +109,7 @@ func (d *Libvirt) listAllLayers(ctx context.Context, dom *Domain, all *definitio
 			}
 		}
 	}
+	d.definitions.notePaths(dom.ID, layers)
 	d.matchOpenFiles(ctx, dom, layers)
 	return layers
 }

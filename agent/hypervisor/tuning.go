@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ type tuning struct {
 	hasBalloon    bool
 	balloonPeriod time.Duration
 	limits        map[string]platform.IOLimits // by the disk's target
+	paths         map[string]string            // of the top images, likewise
+	rbdDisks      []rbdDisk
 }
 
 // parseTuning reads a live definition, which includes the changes of virsh blkdeviotune and dommemstat.
@@ -26,7 +29,7 @@ func parseTuning(live string) tuning {
 	if err := x.Unmarshal(live); err != nil || x.Devices == nil {
 		return tuning{} // parseDomain reports the error
 	}
-	out := tuning{limits: map[string]platform.IOLimits{}}
+	out := tuning{limits: map[string]platform.IOLimits{}, rbdDisks: listRBDDisks(&x)}
 	if balloon := x.Devices.MemBalloon; balloon != nil {
 		out.hasBalloon = strings.HasPrefix(balloon.Model, "virtio")
 		if balloon.Stats != nil {
@@ -68,6 +71,23 @@ func (c *definitionCache) findTuning(id string) tuning {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.byID[id].tuning
+}
+
+// notePaths records where a VM's disks are. A path that cannot be resolved now stays as it was.
+func (c *definitionCache) notePaths(id string, layers []layer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry, isKnown := c.byID[id]
+	if !isKnown {
+		return
+	}
+	paths := map[string]string{}
+	for i := range slices.Backward(layers) { // a disk's top image comes first
+		target := layers[i].Target
+		paths[target] = cmp.Or(layers[i].path, entry.tuning.paths[target])
+	}
+	entry.tuning.paths = paths
+	c.byID[id] = entry
 }
 
 // claimPeriodChange reports whether the caller should set a VM's statistics period now, and records the attempt.

@@ -16,6 +16,9 @@ type DiskStats struct {
 	Time            time.Duration
 	// Writes and WrittenBytes are the parts of Requests and Bytes that are not reads.
 	Writes, WrittenBytes uint64
+	// WriteTime and FlushTime are parts of Time, and both 0 if it is not divided. Flushes are no Requests.
+	WriteTime, FlushTime time.Duration
+	Flushes              uint64
 	// Origin changes when the counters come from another source, and so do not continue the earlier ones.
 	Origin string
 	// Devices are the local block devices that serve the disk, sorted, and named as in host.Status.BlockDevices.
@@ -25,6 +28,10 @@ type DiskStats struct {
 	Location string
 	// SharedStorage names the storage if other hosts use it too, such as an NFS export or a Ceph pool.
 	SharedStorage string
+	// Protocol is that of the shared storage.
+	Protocol StorageProtocol
+	// SharedPath is a file, a directory or a device on the shared storage; "" if only QEMU has access.
+	SharedPath string
 	// MaxIOPS and MaxBytesPerSecond are the lowest of the disk's own I/O limits; 0: none.
 	MaxIOPS, MaxBytesPerSecond float64
 	// Limits has them by direction. If it is zero, those two apply to the sum of reads and writes.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/support/blockdev"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 )
@@ -139,6 +140,7 @@ func (m *Manager) describeDisks(c *cluster, in *instance, f metrics) platform.Di
 	location := m.locator.Locate(filepath.Join(m.dataDir, "virtual-machines", in.fullName()))
 	if c.isShared(pools[0]) || location.IsShared {
 		stats.SharedStorage = pools[0]
+		stats.Protocol = blockdev.FindProtocol(findObject(c.pools, pools[0]).Driver)
 	} else {
 		stats.Devices = location.Devices
 	}

@@ -49,6 +49,7 @@ type balloonInfo struct {
 type blockStat struct {
 	Reads        number `json:"rd_operations"`
 	Writes       number `json:"wr_operations"`
+	Flushes      number `json:"flush_operations"`
 	ReadBytes    number `json:"rd_bytes"`
 	WrittenBytes number `json:"wr_bytes"`
 	ReadTime     number `json:"rd_total_time_ns"`
@@ -123,6 +124,9 @@ func (m *Manager) describeDrives(id string, status *monitorStatus, storages []st
 			Time:         time.Duration(drive.ReadTime + drive.WriteTime + drive.FlushTime),
 			Writes:       uint64(drive.Writes),
 			WrittenBytes: uint64(drive.WrittenBytes),
+			WriteTime:    time.Duration(drive.WriteTime),
+			FlushTime:    time.Duration(drive.FlushTime),
+			Flushes:      uint64(drive.Flushes),
 			Origin:       fmt.Sprint(status.PID),
 		}
 		stats.SetLimits(platform.IOLimits{Read: findLimit(setting, "_rd"), Write: findLimit(setting, "_wr"), Total: findLimit(setting, "")})
@@ -133,6 +137,7 @@ func (m *Manager) describeDrives(id string, status *monitorStatus, storages []st
 		stats.Devices = location.Devices
 		if location.IsShared {
 			stats.SharedStorage = location.Name
+			stats.Protocol, stats.SharedPath = m.findAccess(setting, storages)
 		}
 		out = append(out, stats)
 	}
@@ -169,4 +174,22 @@ func (m *Manager) locateDrive(setting string, storages []storage) blockdev.Locat
 		return m.locator.Locate(filepath.Join("/dev", string(s.VolumeGroup), name))
 	}
 	return m.locator.Locate(filepath.Join(s.Path, "images"))
+}
+
+// findAccess returns how the node reaches a drive on shared storage.
+func (m *Manager) findAccess(setting string, storages []storage) (protocol platform.StorageProtocol, sharedPath string) {
+	volume := findDriveVolume(setting)
+	storageName, name, _ := strings.Cut(volume, ":")
+	s, _ := pickStorage(storages, storageName) // a hidden one has neither
+	switch {
+	case filepath.IsAbs(volume):
+		sharedPath = volume
+	case s.VolumeGroup != "":
+		sharedPath = filepath.Join("/dev", string(s.VolumeGroup), name)
+	case s.Type == "zfs": // ZFS over iSCSI
+		return platform.ProtocolBlock, ""
+	default:
+		sharedPath = s.Path
+	}
+	return cmp.Or(blockdev.FindProtocol(s.Type), m.locator.FindProtocolOfPath(sharedPath)), sharedPath
 }

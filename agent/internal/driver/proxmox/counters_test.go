@@ -43,7 +43,8 @@ func TestCountersAreReadAndExpire(t *testing.T) {
 		at := time.Now().Add(counterPause)
 		poll()
 		want := []platform.DiskStats{
-			{Target: "scsi0", At: at, Requests: 3, Bytes: 30, Time: 7, SharedStorage: "ceph", MaxIOPS: 50, MaxBytesPerSecond: 3 << 19,
+			{Target: "scsi0", At: at, Requests: 3, Bytes: 30, Time: 7, WriteTime: 2, FlushTime: 4,
+				SharedStorage: "ceph", Protocol: platform.ProtocolCeph, MaxIOPS: 50, MaxBytesPerSecond: 3 << 19,
 				Writes: 2, WrittenBytes: 20, Origin: "7", Location: "ceph",
 				Limits: platform.IOLimits{Read: platform.IOLimit{IOPS: 90}, Write: platform.IOLimit{IOPS: 50},
 					Total: platform.IOLimit{BytesPerSecond: 3 << 19}}},
