@@ -186,7 +186,7 @@ func TestJournalSurvivesManyRewrites(t *testing.T) {
 }
 
 func TestSignalsHaveNamesUnitsAndResolutions(t *testing.T) {
-	if all := Signals(); all[0] != CPUUsed || all[len(all)-1] != OwnNetworkShare {
+	if all := Signals(); all[0] != CPUUsed || all[len(all)-1] != StorageTx {
 		t.Fatalf("signals %v", all)
 	}
 	for _, s := range Signals() {

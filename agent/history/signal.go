@@ -38,8 +38,14 @@ const (
 	// The host's own share of the load on its busiest disk and uplink; only of HostKey.
 	OwnDiskShare
 	OwnNetworkShare
+	SharedLoad  // as DiskDemand, what was served by shared storage
+	SharedDelay // the share of its time that a VM has waited longer than usual for shared storage, also under its own load
+	SharedHung  // 1 while a shared storage of the VM hangs; otherwise there is no value
+	SharedFull  // likewise while it is full, and the VM waits
+	StorageRx   // bytes per second that the uplinks have received for disks on shared storage
+	StorageTx   // bytes per second sent for them
 
-	numSignals = int(OwnNetworkShare) + 1
+	numSignals = int(StorageTx) + 1
 )
 
 // signalInfo has the name, the unit and the resolution of each signal. Values are rounded to
@@ -74,6 +80,12 @@ var signalInfo = [numSignals]struct {
 	AtIOLimit:       {"at_io_limit", "ratio", 100},
 	OwnDiskShare:    {"own_disk_share", "ratio", 100},
 	OwnNetworkShare: {"own_network_share", "ratio", 100},
+	SharedLoad:      {"shared_load", "bytes/s", 1},
+	SharedDelay:     {"shared_delay", "ratio", 1e3},
+	SharedHung:      {"shared_hung", "ratio", 100},
+	SharedFull:      {"shared_full", "ratio", 100},
+	StorageRx:       {"storage_rx", "bytes/s", 1},
+	StorageTx:       {"storage_tx", "bytes/s", 1},
 }
 
 // Valid reports whether s is a known signal.

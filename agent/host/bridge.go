@@ -32,7 +32,7 @@ func (b bridgeTaps) listBridges() (bridges []Bridge) {
 	return bridges
 }
 
-func sortUnique(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+func sortUnique[T ~string](names []T) []T { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 // wiring says how VMs can reach the physical ports.
 type wiring struct {

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"headroom/agent/platform"
 )
 
 // Uplinks are the interfaces that connect the bridges of this host to other machines.
@@ -33,6 +34,8 @@ type Uplink struct {
 	Bridges []Bridge
 	// Members are the active ports of a bond, with their names and speeds.
 	Members []Uplink
+	// Storage has the protocols by which the host reaches shared storage through it, sorted.
+	Storage []platform.StorageProtocol
 }
 
 // Bridge is what VMs attach to: a bridge, or the lower device of macvtaps. A VM uses the same one after a migration.
@@ -59,11 +62,13 @@ func (r *Reader) FindUplinks() (Uplinks, error) {
 		return Uplinks{}, err
 	}
 	var up Uplinks
+	storage := r.findStoragePorts()
 	ofVMs, whyNone := w.findPortsOfVMs()
 	for _, name := range slices.Sorted(maps.Keys(w.byPort)) {
 		link := readLink(filepath.Join(r.sys, "class/net", name), name)
 		port := Uplink{Name: name, BytesPerSecond: float64(link.SpeedMb) * bytesPerMegabit, Members: r.listActiveMembers(name)}
 		port.Taps, port.Bridges = w.byPort[name].listTaps(), w.byPort[name].listBridges()
+		port.Storage = storage[name]
 		switch isUsed := slices.Contains(ofVMs, name); {
 		case isUsed && link.SpeedMb == 0:
 			whyNone = fmt.Errorf("speed of %s: %s", name, link.Why)
@@ -83,16 +88,9 @@ func (r *Reader) FindUplinks() (Uplinks, error) {
 
 // FindNetworkSpeed returns FindStreamSpeed of the interface that has this host's address in a network.
 func (r *Reader) FindNetworkSpeed(network netip.Prefix) float64 {
-	all, _ := net.Interfaces() // then no speed is known
-	for i := range all {
-		if r.isPortOfVM(all[i].Name) {
-			continue
-		}
-		addresses, _ := all[i].Addrs()
-		for _, a := range addresses {
-			if own, err := netip.ParsePrefix(a.String()); err == nil && network.Contains(own.Addr()) {
-				return r.FindStreamSpeed(all[i].Name)
-			}
+	for name, address := range r.listAddresses {
+		if network.Contains(address) {
+			return r.FindStreamSpeed(name)
 		}
 	}
 	return 0

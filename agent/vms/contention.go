@@ -19,6 +19,7 @@ type resourceModel struct {
 	ram       resource.RAM
 	disks     *resource.Disks // nil before the first update
 	pools     []platform.StoragePool
+	shared    map[string]resource.SharedState
 	uplinks   resource.Uplinks
 	lifetimes resource.Lifetimes
 	// wasMigrating is true if a VM was being copied at the last update.
@@ -52,14 +53,16 @@ func (m *Monitor) observeResources(settings *config.Planner, uplinks host.Uplink
 	model.wasMigrating = m.isMigrating()
 	diskReadings := resource.DiskReadings{Devices: m.host.BlockDevices, Guests: disks, ProcessBytes: resource.Rates{}, IsMigrating: isMigrating}
 	diskReadings.Pools, diskReadings.BootedAt = model.pools, m.host.BootedAt
+	diskReadings.Shared = model.shared
 	for id := range disks {
 		if v := m.vms[id]; v != nil {
 			diskReadings.ProcessBytes[id] = v.sums.diskBytes.result()
 		}
 	}
 	diskUses := model.disks.Observe(now, diskReadings, interval)
-	ports, demands := m.readPorts(uplinks)
-	networkUses := model.uplinks.Observe(ports, demands, isMigrating, interval)
+	ports, taps := m.readPorts(uplinks)
+	storageTraffic := resource.AddStorageTraffic(ports, diskUses)
+	networkUses := model.uplinks.Observe(ports, sumNetworkDemands(taps, storageTraffic), isMigrating, interval)
 	memoryUses := model.ram.Observe(now, m.readMemory(float64(settings.ReserveMemoryMiB)), interval)
 
 	losses := make([]resource.Loss, 0, len(m.vms))
@@ -70,6 +73,8 @@ func (m *Monitor) observeResources(settings *config.Planner, uplinks host.Uplink
 			resource.Disk:    v.applyDisk(diskUses, settings.DiskBandwidth > 0),
 			resource.Network: v.applyNetwork(networkUses, settings.NetworkBandwidth > 0),
 		}
+		v.applySharedStorage(&loss, diskUses[id], storageTraffic[id], interval)
+		v.applyOutages(&loss, model.shared)
 		if v.Domain.State != platform.Running {
 			loss = resource.UnknownLoss()
 		}
@@ -85,6 +90,7 @@ func (m *Monitor) observeResources(settings *config.Planner, uplinks host.Uplink
 		v.sums = intervalSums{}
 	}
 	m.saveHostLoss(now, losses)
+	m.saveStorageTraffic(now)
 	m.saveOwnShares(now)
 }
 

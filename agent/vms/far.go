@@ -332,7 +332,7 @@ var demandSignals = [resourceCount][][]history.Signal{
 	CPU:     {{history.CPUDemand}, {history.CPUUsed}},
 	Memory:  {{history.RSS}},
 	Disk:    {{history.DiskDemand}, {history.DiskRead, history.DiskWrite}},
-	Network: {{history.NetRx}, {history.NetTx}},
+	Network: {{history.NetRx, history.StorageRx}, {history.NetTx, history.StorageTx}},
 }
 
 // FarLoad returns how many of the VMs have a far forecast, and what these take of one core.

@@ -29,6 +29,7 @@ const maxHistoryMeans = int(farMemory/farInterval) + 1
 // historySignals are all demandSignals. The newest comes last, because an older agent stops at one that it does not know.
 var historySignals = []history.Signal{
 	history.CPUDemand, history.CPUUsed, history.RSS, history.DiskRead, history.DiskWrite, history.NetRx, history.NetTx, history.DiskDemand,
+	history.StorageRx, history.StorageTx,
 }
 
 // ReadPast reads what was kept of a VM: as much as the far forecasters learn from.

@@ -72,7 +72,7 @@ func (v *trackedVM) currentDemand(r Resource) float64 {
 		}
 		return v.Rates.DiskRead + v.Rates.DiskWrite
 	default:
-		return (1 + v.shortage.hiddenNetwork) * math.Max(v.Rates.Network.Rx, v.Rates.Network.Tx)
+		return (1 + v.shortage.hiddenNetwork) * v.findNetworkLoad()
 	}
 }
 

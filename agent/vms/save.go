@@ -17,8 +17,8 @@ var summedSignals = []struct {
 }{
 	{history.CPUUsed, func(v *trackedVM) float64 { return v.Rates.Used }},
 	{history.CPUWait, func(v *trackedVM) float64 { return v.Rates.Waited }},
-	{history.DiskRead, func(v *trackedVM) float64 { return v.Rates.DiskRead }},
-	{history.DiskWrite, func(v *trackedVM) float64 { return v.Rates.DiskWrite }},
+	{history.DiskRead, func(v *trackedVM) float64 { return v.addNetworkDisks(v.Rates.DiskRead, resource.In) }},
+	{history.DiskWrite, func(v *trackedVM) float64 { return v.addNetworkDisks(v.Rates.DiskWrite, resource.Out) }},
 	{history.NetRx, func(v *trackedVM) float64 { return v.Rates.Network.Rx }},
 	{history.NetTx, func(v *trackedVM) float64 { return v.Rates.Network.Tx }},
 	{history.RSS, func(v *trackedVM) float64 { return v.ResidentMiB }},
@@ -57,6 +57,7 @@ func (m *Monitor) saveUsage(at time.Time, v *trackedVM, loss resource.Loss) {
 		m.saveValue(at, id, history.AtIOLimit, share)
 	}
 	m.saveValue(at, id, history.DiskDemand, v.localDiskDemand())
+	m.saveSharedIO(at, v)
 }
 
 // localDiskDemand is NaN if it is not known.

@@ -44,25 +44,22 @@ func (l *linkMeter) addTraffic(sum *resource.Traffic, links Links, name string, 
 	return true
 }
 
-// readPorts returns the traffic of the uplinks since the last call, and the demand of each VM.
-func (m *Monitor) readPorts(uplinks host.Uplinks) (ports []resource.PortReading, demands resource.Rates) {
+// readPorts returns the traffic of the uplinks since the last call, and that of each VM's taps.
+func (m *Monitor) readPorts(uplinks host.Uplinks) (ports []resource.PortReading, taps map[string]resource.Traffic) {
 	if m.opts.Links == nil || len(uplinks.Names)+len(uplinks.Unused) == 0 {
 		return nil, nil
 	}
 	m.links.beginInterval()
-	all := m.readGuestTraffic(func(string) bool { return true })
-	demands = make(resource.Rates, len(all))
-	for vm, traffic := range all {
-		demands[vm] = max(traffic.Bytes[resource.Out], traffic.Bytes[resource.In])
-	}
+	taps = m.readGuestTraffic(func(string) bool { return true })
 	if len(uplinks.Ports) == 0 && len(uplinks.Names) > 0 {
-		return []resource.PortReading{m.readPort(uplinks.Names, uplinks.BytesPerSecond, all)}, demands
+		return []resource.PortReading{m.readPort(uplinks.Names, uplinks.BytesPerSecond, taps)}, taps
 	}
 	anyHasTaps := slices.ContainsFunc(uplinks.Ports, func(port host.Uplink) bool { return len(port.Taps) > 0 })
 	for _, group := range groupPorts(slices.Concat(uplinks.Ports, uplinks.Unused)) {
 		first := &group.Ports[0]
 		port := m.readPort(group.Names, group.BytesPerSecond, m.readTaps(first.Taps))
 		port.IsUnused = len(first.Taps) == 0 && (anyHasTaps || !slices.Contains(uplinks.Names, first.Name))
+		port.Storage = first.Storage
 		port.Members = m.readMembers(group.Ports)
 		port.Bridges = make(map[string]map[string]resource.Traffic, len(first.Bridges))
 		for _, bridge := range first.Bridges {
@@ -70,7 +67,21 @@ func (m *Monitor) readPorts(uplinks host.Uplinks) (ports []resource.PortReading,
 		}
 		ports = append(ports, port)
 	}
-	return ports, demands
+	return ports, taps
+}
+
+// sumNetworkDemands returns the traffic of each VM in its busier direction.
+func sumNetworkDemands(taps map[string]resource.Traffic, storage map[string]resource.StorageTraffic) resource.Rates {
+	demands := make(resource.Rates, len(taps))
+	for direction := range resource.Directions {
+		for vm, traffic := range taps {
+			demands[vm] = max(demands[vm], traffic.Bytes[direction])
+		}
+		for vm, traffic := range storage {
+			demands[vm] = max(demands[vm], traffic.Bytes[direction]+taps[vm].Bytes[direction])
+		}
+	}
+	return demands
 }
 
 // readMembers returns the physical ports of an uplink that has several; nil if one cannot be read.

@@ -101,6 +101,7 @@ type trackedVM struct {
 	extraOverhead float64
 	sums          intervalSums
 	shortage      shortage
+	shared        sharedIO
 	diskDemand    interpolator // of shortage.disk
 	diskClimb     climbMeter   // likewise
 

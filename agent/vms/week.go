@@ -62,16 +62,19 @@ func (w *Week) addDirections(h History, id string, from, until time.Time) {
 	}
 	demand = demand[max(0, len(demand)-int(until.Sub(from)/farInterval)):]
 	from = until.Add(-time.Duration(len(demand)) * farInterval)
-	extend := func(shares []byte, signal history.Signal) []byte {
+	extend := func(shares []byte, signals ...history.Signal) []byte {
 		added := make([]byte, len(demand))
-		points, _ := h.Range(history.Key{VM: id, Signal: signal}, from, until, farInterval) // readDemand has reported an error
-		for _, p := range points {
-			if step := int(p.At.Sub(from) / farInterval); step >= 0 && step < len(demand) && demand[step] > 0 {
-				share := predict.PastLevel(p.Mean, p.P95) / float64(demand[step])
-				added[step] = byte(math.Round(math.MaxUint8 * min(1, share)))
+		for _, signal := range signals {
+			points, _ := h.Range(history.Key{VM: id, Signal: signal}, from, until, farInterval) // readDemand has reported an error
+			for _, p := range points {
+				if step := int(p.At.Sub(from) / farInterval); step >= 0 && step < len(demand) && demand[step] > 0 {
+					share := predict.PastLevel(p.Mean, p.P95) / float64(demand[step])
+					added[step] = byte(min(math.MaxUint8, float64(added[step])+math.Round(math.MaxUint8*share)))
+				}
 			}
 		}
 		return slices.Concat(shares[max(0, len(shares)+len(added)-weekSteps):], added)
 	}
-	w.Sent, w.Received = extend(w.Sent, history.NetTx), extend(w.Received, history.NetRx)
+	w.Sent = extend(w.Sent, history.NetTx, history.StorageTx)
+	w.Received = extend(w.Received, history.NetRx, history.StorageRx)
 }

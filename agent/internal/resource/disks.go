@@ -28,8 +28,10 @@ type DiskReadings struct {
 	Pools []platform.StoragePool
 	// ProcessBytes is what each VM's process has read and written per second, without hits in the page cache.
 	ProcessBytes Rates
-	IsMigrating  bool
-	BootedAt     time.Time
+	// Shared has the state of shared storages, by name.
+	Shared      map[string]SharedState
+	IsMigrating bool
+	BootedAt    time.Time
 }
 
 // DiskUse is what the storages mean for one VM. A number that is not known is NaN.
@@ -40,6 +42,9 @@ type DiskUse struct {
 	IsAtLimit            bool
 	// Routes is nil if they are not known.
 	Routes []RouteShare
+	// LocalLoss is Loss without that of Shared.
+	LocalLoss float64
+	Shared    []SharedUse
 }
 
 // Disks is the model of a host's storages. Make it with NewDisks.
@@ -47,6 +52,7 @@ type Disks struct {
 	storages map[string]*storage
 	devices  map[string]ioMeter
 	disks    map[diskKey]ioMeter
+	habits   map[diskKey]*diskHabits
 	routes   routeMeter
 	// deviceIDs has the identities of the present devices, by name.
 	deviceIDs map[string]string
@@ -56,7 +62,7 @@ type diskKey struct{ vm, target string }
 
 // NewDisks returns a model with an earlier result of Knowledge, which may be nil.
 func NewDisks(now time.Time, known map[string]StorageKnowledge) *Disks {
-	d := &Disks{storages: map[string]*storage{}, routes: routeMeter{}}
+	d := &Disks{storages: map[string]*storage{}, habits: map[diskKey]*diskHabits{}, routes: routeMeter{}}
 	for name, knowledge := range known {
 		d.storages[name] = &storage{name: name, StorageKnowledge: knowledge, usedAt: now, vias: map[string]time.Time{}}
 	}
@@ -80,11 +86,15 @@ func (d *Disks) Observe(now time.Time, in DiskReadings, interval time.Duration) 
 		s.observe(now, r, interval)
 		for vm, guest := range r.guests {
 			use := uses[vm]
-			use.Loss = max(orZero(use.Loss), s.findLoss(r, guest))
 			got, demand := s.findDemand(vm)
 			if s.isShared {
 				got = 0
+				shared := s.describeSharedUse(r, guest, in.Shared[name].ClusterLoad)
+				use.Shared = append(use.Shared, shared)
+				use.Loss = max(orZero(use.Loss), shared.Loss)
 			} else {
+				use.LocalLoss = max(use.LocalLoss, s.findLoss(r, guest))
+				use.Loss = max(orZero(use.Loss), use.LocalLoss)
 				use.Demand = orZero(use.Demand) + demand
 				s.addRoutes(routed, vm, guest)
 			}
@@ -111,6 +121,8 @@ func (d *Disks) readGuests(now time.Time, in DiskReadings, readings map[string]*
 	for key, meter := range d.disks {
 		if now.Sub(meter.last.at) <= maxInterval { // a busy VM is left out of some readings
 			meters[key] = meter
+		} else {
+			delete(d.habits, key)
 		}
 	}
 	d.disks = meters
@@ -119,7 +131,8 @@ func (d *Disks) readGuests(now time.Time, in DiskReadings, readings map[string]*
 		total, localBytes, isKnown := ioRate{}, 0.0, true
 		for _, disk := range disks {
 			key := diskKey{vm, disk.Target}
-			counters := ioCounters{cmp.Or(disk.At, now), disk.Requests, disk.Bytes, disk.Writes, disk.WrittenBytes, disk.Time, disk.Origin}
+			counters := ioCounters{at: cmp.Or(disk.At, now), origin: disk.Origin, requests: disk.Requests, bytes: disk.Bytes, time: disk.Time,
+				writes: disk.Writes, writtenBytes: disk.WrittenBytes, writeTime: disk.WriteTime, flushes: disk.Flushes, flushTime: disk.FlushTime}
 			meters[key] = meters[key].withReading(now, counters)
 			if len(disk.Devices) > 0 { // the process's counters lack what QEMU sends through sockets, as to Ceph
 				localBytes += meters[key].rate.bytes
@@ -143,7 +156,7 @@ func (d *Disks) readGuests(now time.Time, in DiskReadings, readings map[string]*
 			rate := meters[diskKey{vm, disk.Target}].rate
 			use.IsAtLimit = use.IsAtLimit || isAtOwnLimit(disk, rate)
 			if r := d.findReading(now, disk, readings); r != nil {
-				r.addDisk(vm, disk, rate, uncached)
+				d.addDisk(r, vm, disk, rate, uncached)
 			}
 		}
 		uses[vm] = use
@@ -182,15 +195,22 @@ func (d *Disks) findReading(now time.Time, disk *platform.DiskStats, readings ma
 	return readings[name]
 }
 
-func (r *storageReading) addDisk(vm string, disk *platform.DiskStats, rate ioRate, uncached float64) {
+func (d *Disks) addDisk(r *storageReading, vm string, disk *platform.DiskStats, rate ioRate, uncached float64) {
 	guest := r.guests[vm]
+	r.protocol = cmp.Or(r.protocol, disk.Protocol)
 	switch {
 	case isAtOwnLimit(disk, rate):
 		rate.queue = 0
 	case disk.Time == 0:
 		guest.untimed += uncached * rate.requests
 	case disk.SharedStorage != "":
+		key := diskKey{vm, disk.Target}
+		habits := cmp.Or(d.habits[key], &diskHabits{})
+		d.habits[key] = habits
+		guest.calmLoad += habits.calmLoad
 		r.total = r.total.plus(rate)
+		r.usualQueue += habits.findUsualQueue(rate)
+		r.timedDisks = append(r.timedDisks, sharedDisk{rate, habits})
 	}
 	if disk.SharedStorage == "" {
 		rate.requests *= uncached
@@ -208,7 +228,8 @@ func (r *storageReading) addDisk(vm string, disk *platform.DiskStats, rate ioRat
 func (d *Disks) readDevices(now time.Time, in DiskReadings, readings map[string]*storageReading) {
 	meters, isRebuilding := make(map[string]ioMeter, len(in.Devices)), map[string]bool{}
 	for _, device := range in.Devices {
-		counters := ioCounters{now, device.Requests, device.Bytes, device.Writes, device.WrittenBytes, device.Time, device.ID}
+		counters := ioCounters{at: now, origin: device.ID, requests: device.Requests, bytes: device.Bytes, time: device.Time,
+			writes: device.Writes, writtenBytes: device.WrittenBytes}
 		meters[device.Name] = d.devices[device.Name].withReading(now, counters)
 		isRebuilding[device.Name] = device.IsRebuilding
 	}

@@ -24,14 +24,18 @@ type ioRate struct {
 	writes, writtenBytes float64
 	// queue is the mean number of requests in flight.
 	queue float64
+	// writeQueue and flushQueue are parts of it, if they are known. Flushes are no requests.
+	writeQueue, flushQueue, flushes float64
 }
 
 func (r ioRate) plus(o ioRate) ioRate {
-	return ioRate{r.requests + o.requests, r.bytes + o.bytes, r.writes + o.writes, r.writtenBytes + o.writtenBytes, r.queue + o.queue}
+	return ioRate{r.requests + o.requests, r.bytes + o.bytes, r.writes + o.writes, r.writtenBytes + o.writtenBytes, r.queue + o.queue,
+		r.writeQueue + o.writeQueue, r.flushQueue + o.flushQueue, r.flushes + o.flushes}
 }
 
 func (r ioRate) scaleBy(factor float64) ioRate {
-	return ioRate{factor * r.requests, factor * r.bytes, factor * r.writes, factor * r.writtenBytes, factor * r.queue}
+	return ioRate{factor * r.requests, factor * r.bytes, factor * r.writes, factor * r.writtenBytes, factor * r.queue,
+		factor * r.writeQueue, factor * r.flushQueue, factor * r.flushes}
 }
 
 // follow returns an exponential moving average after an interval with another rate.
@@ -78,13 +82,15 @@ type ioCounters struct {
 	requests, bytes      uint64
 	writes, writtenBytes uint64
 	time                 time.Duration
+	writeTime, flushTime time.Duration
+	flushes              uint64
 	// origin names who has counted. Counters of different origins cannot be subtracted.
 	origin string
 }
 
 func (c *ioCounters) isContinuationOf(last *ioCounters) bool {
 	hasFallen := c.requests < last.requests || c.bytes < last.bytes || c.time < last.time ||
-		c.writes < last.writes || c.writtenBytes < last.writtenBytes
+		c.writes < last.writes || c.writtenBytes < last.writtenBytes || c.flushes < last.flushes
 	return c.origin == last.origin && !hasFallen
 }
 
@@ -112,6 +118,9 @@ func (m ioMeter) withReading(now time.Time, next ioCounters) ioMeter {
 		writes:       float64(next.writes-last.writes) / seconds,
 		writtenBytes: float64(next.writtenBytes-last.writtenBytes) / seconds,
 		queue:        (next.time - last.time).Seconds() / seconds,
+		writeQueue:   (next.writeTime - last.writeTime).Seconds() / seconds,
+		flushQueue:   (next.flushTime - last.flushTime).Seconds() / seconds,
+		flushes:      float64(next.flushes-last.flushes) / seconds,
 	}}
 }
 

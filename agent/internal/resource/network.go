@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"headroom/agent/platform"
 )
 
 const (
@@ -50,6 +52,8 @@ type PortReading struct {
 	// Bridges divides Guests by the names of the bridges. It is empty if they are not known.
 	Bridges map[string]map[string]Traffic
 	Members []MemberReading
+	// Storage has the protocols of the shared storage behind it.
+	Storage []platform.StorageProtocol
 	// IsUnused is true if no VM is behind it. It is then measured only for VMs that may arrive.
 	IsUnused bool
 }

@@ -128,11 +128,15 @@ type Guest struct {
 	IsAtIOLimit bool
 	// UsesLocalDisks is true if one of its disks is known to be on a local device.
 	UsesLocalDisks bool
+	// Shared has its I/O on each shared storage, averaged like Loss and sorted by name.
+	Shared []SharedUse
+	// Outage is set while one of them hangs, or is full and has stalled the VM.
+	Outage Outage
 	// SwapIn is what the guest reads from its own swap, in bytes/s.
 	SwapIn float64
 	// Bypass is the share of its demand that does not load the bottleneck of a resource.
 	Bypass [Kinds]float64
-	// Routes are sorted; nil: none was measured yet. Traffic within the host or to shared storage has no route.
+	// Routes are sorted; nil: none was measured yet. Traffic within the host has no route, and shared storage none of the kind Disk.
 	Routes []RouteShare
 	// IsRouted is true for the resources that Routes covers: they were measured, and have no configured limit.
 	IsRouted [Kinds]bool

@@ -21,7 +21,7 @@ const (
 // Route says where traffic goes, in terms that are equal on all hosts.
 type Route struct {
 	Kind Kind
-	// Via is the name of a bridge or the location of a storage pool; "" if it is not known.
+	// Via is the name of a bridge, the location of a storage pool, or "storage:" and a protocol; "" if it is not known.
 	Via     string
 	Measure Measure
 }

@@ -3,6 +3,8 @@ package resource
 import (
 	"cmp"
 	"time"
+
+	"headroom/agent/platform"
 )
 
 const (
@@ -56,6 +58,10 @@ type storageReading struct {
 	// isUnusual is true during a rebuild or a migration, which must teach nothing.
 	isUnusual bool
 	guests    map[string]guestIO
+	// protocol, timedDisks and usualQueue are those of a shared storage.
+	protocol   platform.StorageProtocol
+	timedDisks []sharedDisk
+	usualQueue float64
 }
 
 // guestIO is a VM's I/O on one storage.
@@ -64,11 +70,16 @@ type guestIO struct {
 	ioRate
 	// untimed are the requests per second whose latency the hypervisor does not tell.
 	untimed float64
+	// calmLoad is its usual load on a shared storage.
+	calmLoad float64
 	// byVia divides ioRate by the locations of the disks.
 	byVia map[string]ioRate
 }
 
-func (s *storage) usualLatency() float64 {
+func (s *storage) usualLatency(r *storageReading) float64 {
+	if s.isShared && r.usualQueue > 0 && r.total.load() > 0 {
+		return r.usualQueue * RequestBytes / r.total.load()
+	}
 	return min(maxUsualLatency, max(minUsualLatency, cmp.Or(s.UsualLatency, maxUsualLatency)))
 }
 
@@ -78,16 +89,13 @@ func (s *storage) findDelay(r *storageReading, guest guestIO) float64 {
 	if latency == 0 {
 		return 0
 	}
-	excess := max(0, 1-toleratedFactor*s.usualLatency()/latency)
+	excess := max(0, 1-toleratedFactor*s.usualLatency(r)/latency)
 	return excess * min(1, guest.queue+guest.untimed*latency)
 }
 
-// findLoss returns the part of findDelay that is caused by others. On shared storage they are mostly not seen.
+// findLoss returns the part of findDelay that is caused by others on a local storage.
 func (s *storage) findLoss(r *storageReading, guest guestIO) float64 {
 	delay := s.findDelay(r, guest)
-	if s.isShared {
-		return delay
-	}
 	d := r.total.busierDimension()
 	return delay * (1 - shareOf(guest.loadIn(d)*s.amplificationIn(d), r.total.loadIn(d)))
 }
@@ -95,7 +103,7 @@ func (s *storage) findLoss(r *storageReading, guest guestIO) float64 {
 func (s *storage) amplificationIn(d dimension) float64 { return max(1, s.amplification[d].Level()) }
 
 func (s *storage) isCongested(r *storageReading) bool {
-	slowdown := r.total.latency() / s.usualLatency()
+	slowdown := r.total.latency() / s.usualLatency(r)
 	switch {
 	case s.isShared:
 		return slowdown > congestedFactor
@@ -114,6 +122,11 @@ func (s *storage) observe(now time.Time, r *storageReading, interval time.Durati
 	if !isCongested && !r.isUnusual && r.total.latency() > 0 {
 		s.latency.Observe(r.total.latency(), interval)
 		s.UsualLatency = s.latency.Level()
+	}
+	if !isCongested {
+		for _, disk := range r.timedDisks {
+			disk.habits.observeCalm(disk.rate, interval)
+		}
 	}
 	s.isContended = s.congestion.observe(isCongested && guestsSuffer, interval, learnTime)
 	s.peak.observe(r.total, isCongested && guestsSuffer && !r.isUnusual, interval)
