@@ -36,6 +36,7 @@ import (
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/safety"
+	"headroom/agent/internal/sharedstorage"
 	"headroom/agent/internal/storagespace"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/thishost/admission"
@@ -121,6 +122,7 @@ type Agent struct {
 	gate           *admission.Gate
 	health         *health.Monitor
 	storage        *storagespace.Watcher
+	sharedStorage  *sharedstorage.Watcher
 	handovers      handovers
 	totals         *records.Totals
 	decisions      *records.Decisions
@@ -208,6 +210,8 @@ func New(o Options) (*Agent, error) {
 	if err := a.openDriver(); err != nil {
 		return nil, err
 	}
+	cephProber, _ := a.driver.(sharedstorage.CephProber)
+	a.sharedStorage = sharedstorage.NewWatcher(cephProber)
 	traits := a.driver.Traits()
 	a.isManaged, a.canPace = traits.IsManaged, traits.CanPace
 	a.offline = a.newOfflineService()

@@ -194,6 +194,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
 	}}
 	facts.SharedPools = slices.DeleteFunc(a.describeStorage(), func(p api.StoragePool) bool { return !p.IsShared })
+	facts.SharedStorages = a.describeSharedStorages(now)
 	if !settings.Planner.WaivesFailover {
 		count, _ := a.failover.CountUnprotected() // 0 while it is unknown
 		facts.UnprotectedVMs = count.Short

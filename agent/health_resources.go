@@ -35,19 +35,15 @@ func (c *hostChecker) findContention(now *view.View) (found findings) {
 	}
 	for _, pool := range now.Resources.Pools {
 		victim := findVictim(now.VMs, pool.Kind)
-		switch {
-		case !pool.IsContended || victim == nil:
-		case pool.IsShared && victim.Usage.Loss[resource.CPU] >= resource.NoticeableLoss: // QEMU's CPU wait counts as latency
-		case pool.IsShared:
-			found.addAbout(health.StorageSlow, pool.Name, c.describeContention(pool, victim))
-		case !isReported[pool.Kind]:
-			isReported[pool.Kind] = true
-			subject := pool.Kind.String()
-			if pool.Kind == resource.CPU {
-				subject = ""
-			}
-			found.addAbout(health.Contention, subject, c.describeContention(pool, victim))
+		if !pool.IsContended || pool.IsShared || victim == nil || isReported[pool.Kind] { // shared storage is a problem of the cluster
+			continue
 		}
+		isReported[pool.Kind] = true
+		subject := pool.Kind.String()
+		if pool.Kind == resource.CPU {
+			subject = ""
+		}
+		found.addAbout(health.Contention, subject, c.describeContention(pool, victim))
 	}
 	return found
 }

@@ -46,6 +46,7 @@ const (
 func (a *Agent) takeInventories(ctx context.Context) error {
 	tick := time.NewTicker(inventoryInterval)
 	defer tick.Stop()
+	defer a.sharedStorage.Wait()
 	search := uplinkSearch{find: a.opts.findUplinks, uplinks: a.opts.Uplinks}
 	if finder, ok := a.opts.Links.(uplinkFinder); ok {
 		search.find = finder.FindUplinks
@@ -53,6 +54,9 @@ func (a *Agent) takeInventories(ctx context.Context) error {
 	for {
 		inv := a.readInventory(ctx)
 		a.endAlarmsOfRunningVMs(&inv)
+		if inv.err == nil {
+			a.sharedStorage.Observe(ctx, inv.domains, inv.disks)
+		}
 		inv.uplinks = search.findUplinks(&inv)
 		discardPending(a.inventories)
 		select {

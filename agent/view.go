@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/host"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/resource"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
@@ -238,8 +239,11 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		// writes last.
 		p.Busy = view.RecordingArrival
 	}
+	if p.Busy == "" && v.Usage.Outage != resource.NoOutage { // QEMU would pause the guest, and then wait for its requests
+		p.Busy = "an outage of its shared storage"
+	}
 	a.addRestraints(&p, dom)
-	if len(dom.Taps) > 0 { // without taps no traffic can be measured
+	if len(dom.Taps) > 0 || len(v.Usage.Shared) > 0 { // otherwise no traffic can be measured
 		p.Network, p.Far.Network = v.Forecast(vms.Network), v.FarForecast(vms.Network)
 	}
 	if _, only := dom.HasNetworkDisks(); only { // it takes nothing of the host's disks

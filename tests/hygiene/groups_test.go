@@ -8,21 +8,22 @@ import (
 
 // groupImports has the directories of agent/internal, each with the others that it may import. All may import support.
 var groupImports = map[string][]string{
-	"support":      {},
-	"cluster":      {},
-	"resource":     {},
-	"storagespace": {"cluster"},
-	"safety":       {},
-	"rules":        {},
-	"driver":       {"safety", "rules", "cluster"},
-	"thishost":     {"cluster", "resource"},
-	"health":       {"cluster", "storagespace"},
-	"analysis":     {"cluster", "resource", "thishost", "driver"},
-	"capacity":     {"safety", "cluster", "thishost", "storagespace"},
-	"advice":       {"cluster", "thishost", "capacity"},
-	"maintenance":  {"cluster", "thishost", "capacity", "driver"},
-	"power":        {"cluster", "capacity", "maintenance"},
-	"capacityapi":  {"cluster", "capacity", "maintenance"},
+	"support":       {},
+	"cluster":       {},
+	"resource":      {},
+	"storagespace":  {"cluster"},
+	"sharedstorage": {"resource"},
+	"safety":        {},
+	"rules":         {},
+	"driver":        {"safety", "rules", "cluster", "sharedstorage"},
+	"thishost":      {"cluster", "resource"},
+	"health":        {"cluster", "storagespace"},
+	"analysis":      {"cluster", "resource", "thishost", "driver"},
+	"capacity":      {"safety", "cluster", "thishost", "storagespace"},
+	"advice":        {"cluster", "thishost", "capacity"},
+	"maintenance":   {"cluster", "thishost", "capacity", "driver"},
+	"power":         {"cluster", "capacity", "maintenance"},
+	"capacityapi":   {"cluster", "capacity", "maintenance"},
 }
 
 // findGroup returns "" for a package outside agent/internal.

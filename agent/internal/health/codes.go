@@ -25,6 +25,7 @@ const (
 	JournalDamaged      Code = "journal_damaged"
 	HostDegraded        Code = "host_degraded"
 	Contention          Code = "contention"
+	StorageHung         Code = "storage_hung"
 	StorageSlow         Code = "shared_storage_slow"
 	DiskAdvice          Code = "disk_migration_advised"
 	OvercommitTooLow    Code = "memory_overcommit_too_low"
@@ -89,12 +90,14 @@ var kinds = map[Code]kind{
 	JournalDamaged: {severity: api.SeverityCritical, disablesHost: true,
 		remedy: "pause the cluster, and resolve what `headroom orphans` lists on each host. Then stop the agent of {host}, " +
 			"rename its directory journal to journal.damaged, start it, and resume. See 'The journal is damaged' in the troubleshooting guide"},
+	StorageHung: {severity: api.SeverityCritical, endDelay: 1,
+		remedy: "check the storage and its network, for Ceph with `ceph health detail`; do not restart or migrate these VMs: they resume when it answers"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 15, window: 60, mayRecur: true,
 		remedy: "run `headroom plan` on {host}: it says which VM should leave, or why none can"},
 	StorageSlow: {severity: api.SeverityWarning, beginDelay: 6, endDelay: 15, window: 60, mayRecur: true,
-		remedy: "no migration helps: check the storage, or limit the I/O of these VMs; `headroom vms --all -v` shows the IOPS of all"},
+		remedy: "`headroom explain VM --at now` says whether a consumer is the cause: limit its I/O then, and otherwise check the storage"},
 	DiskAdvice: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 2,
 		remedy: "`headroom plan` shows the step; `headroom approve VM` on {host} starts it, and copies the disks"},
 	OvercommitTooLow: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 4, mayRecur: true,

@@ -74,6 +74,8 @@ type snapshot struct {
 	// OfHosts has the local problems of all hosts.
 	OfHosts   []Problem `json:"of_hosts,omitempty"`
 	Unchecked []string  `json:"unchecked,omitempty"`
+	// StorageLoads has the sum of all hosts' StorageFacts.Load, by name.
+	StorageLoads map[string]float64 `json:"storage_loads,omitempty"`
 
 	// reconciled is Shared as this agent lists it: see reconcileAbsences.
 	reconciled []Problem

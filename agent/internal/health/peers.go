@@ -45,6 +45,8 @@ type HostFacts struct {
 	ShortRunway string `json:"short_runway,omitempty"`
 	// SharedPools are the storage pools that other hosts use too.
 	SharedPools []api.StoragePool `json:"shared_pools,omitempty"`
+	// SharedStorages are those on which its VMs have disks.
+	SharedStorages []StorageFacts `json:"shared_storages,omitempty"`
 }
 
 type request struct {
@@ -90,6 +92,7 @@ func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request
 	out := report{snapshot: *m.latest.Load()}
 	if !out.IsReporter {
 		out.OfHosts = nil
+		out.StorageLoads = nil
 	}
 	if r.WantsFacts {
 		out.HostFacts = m.opts.DescribeHost()
@@ -198,6 +201,7 @@ func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
 	m.learnAbsences(*reporter)
 	next.Shared, next.OfHosts = normalizeProblems(reporter.Shared), normalizeProblems(reporter.OfHosts)
 	next.Unchecked = m.reconcileUnchecked(reporter.Unchecked)
+	next.StorageLoads = reporter.StorageLoads
 	// After a partition, this host ends what only its side has published.
 	for _, p := range next.Shared {
 		delete(m.shared, p.trackingKey())
@@ -218,6 +222,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.opts.DescribeHost()}}
 	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...), sleepingHosts: m.opts.ListSleepingHosts()}
 	next.OfHosts, next.Unchecked = survey.listLocalProblems(), survey.listUnchecked()
+	next.StorageLoads = survey.sumStorageLoads()
 	if slices.ContainsFunc(next.Local, isolatesHost) { // all other hosts would seem to be at fault
 		next.Failures = nil
 		clear(m.shared)

@@ -32,7 +32,7 @@ func listSorted(list []string) string { return names.ListFew(slices.Sorted(slice
 
 func (s *clusterSurvey) findProblems() []Problem {
 	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
-		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findShortRunway(), s.findLowSharedPools())
+		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findShortRunway(), s.findStorageProblems())
 }
 
 // listLocalProblems lets each host speak only for itself.

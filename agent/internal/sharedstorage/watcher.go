@@ -1,0 +1,137 @@
+// Package sharedstorage finds out whether the shared storages of this host's VMs answer. Counters alone cannot tell: a
+// VM whose requests hang looks idle. So each storage is probed, outside QEMU, libvirtd and the manager.
+//
+// Begin at [Watcher].
+package sharedstorage
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"headroom/agent/internal/resource"
+	"headroom/agent/platform"
+)
+
+const (
+	maxStorages = 64
+	// A storage is probed every busyInterval while VMs complete requests on it, and otherwise every quietInterval.
+	busyInterval  = 45 * time.Second
+	quietInterval = 15 * time.Second
+	// probePause is the time after a probe that has failed.
+	probePause = 5 * time.Second
+)
+
+// Watcher is safe for concurrent use.
+type Watcher struct {
+	probeStorage probeFunc
+	probers      sync.WaitGroup
+
+	mu       sync.Mutex
+	storages map[string]*storage // guarded by mu
+}
+
+// NewWatcher returns a Watcher without storages. ceph may be nil.
+func NewWatcher(ceph CephProber) *Watcher {
+	p := &prober{ceph: ceph}
+	return &Watcher{probeStorage: p.probeStorage, storages: map[string]*storage{}}
+}
+
+// Observe takes an inventory, and probes each new storage until ctx ends or its last VM has left. A VM whose counters
+// are missing keeps its disks: QEMU's monitor may hang together with the storage.
+func (w *Watcher) Observe(ctx context.Context, domains []platform.Domain, counters map[string][]platform.DiskStats) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	states := make(map[string]platform.State, len(domains))
+	for i := range domains {
+		states[domains[i].ID] = domains[i].State
+	}
+	for vm, disks := range counters {
+		for i := range disks {
+			if s := w.findOrAddStorage(ctx, disks[i].SharedStorage); s != nil {
+				s.noteCounters(now, vm, &disks[i])
+			}
+		}
+	}
+	for _, s := range w.storages {
+		maps.DeleteFunc(s.disks, func(key diskKey, d *disk) bool {
+			state, isListed := states[key.vm]
+			d.isRunning = state == platform.Running
+			isDetached := len(counters[key.vm]) > 0 && !d.listedAt.Equal(now)
+			return !isListed || !state.Live() || isDetached
+		})
+	}
+}
+
+func (w *Watcher) findOrAddStorage(ctx context.Context, name string) *storage {
+	if w.storages[name] == nil && name != "" && len(w.storages) < maxStorages {
+		s := &storage{disks: map[diskKey]*disk{}}
+		w.storages[name] = s
+		w.probers.Go(func() { w.repeatProbes(ctx, name, s) })
+	}
+	return w.storages[name]
+}
+
+// Wait returns when the probes have ended, after the context of Observe.
+func (w *Watcher) Wait() { w.probers.Wait() }
+
+// repeatProbes is the only caller of a storage, so that at most one probe is outstanding.
+func (w *Watcher) repeatProbes(ctx context.Context, name string, s *storage) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(probePause):
+		}
+		targets, isUsed := w.beginProbe(name, s)
+		if !isUsed {
+			return
+		}
+		if len(targets) == 0 {
+			continue
+		}
+		result := w.probeStorage(ctx, targets)
+		w.mu.Lock()
+		s.endProbe(result)
+		w.mu.Unlock()
+	}
+}
+
+// beginProbe returns no targets unless a probe is due. It forgets a storage that is not used.
+func (w *Watcher) beginProbe(name string, s *storage) (targets []target, isUsed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(s.disks) == 0 {
+		delete(w.storages, name)
+		return nil, false
+	}
+	return s.beginProbe(time.Now()), true
+}
+
+// SetFull names the storages that have no space left.
+func (w *Watcher) SetFull(isFull map[string]bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, s := range w.storages {
+		if !isFull[name] {
+			s.fullSince = time.Time{}
+		} else if s.fullSince.IsZero() {
+			s.fullSince = time.Now()
+		}
+	}
+}
+
+// ListStates returns the state of each storage that a VM uses, by its name.
+func (w *Watcher) ListStates() map[string]resource.SharedState {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	states := make(map[string]resource.SharedState, len(w.storages))
+	for name, s := range w.storages {
+		if len(s.disks) > 0 {
+			states[name] = s.describeState(time.Now())
+		}
+	}
+	return states
+}

@@ -1,0 +1,97 @@
+package agent
+
+import (
+	"maps"
+	"slices"
+
+	"headroom/agent/internal/health"
+	"headroom/agent/internal/resource"
+	"headroom/agent/internal/thishost/view"
+	"headroom/planner/room"
+)
+
+// minWitnessIOPS is the least I/O by which a host can tell that a storage serves it as usual.
+const minWitnessIOPS = 1
+
+// listSharedStates returns the state of the VMs' shared storages for the resource model.
+func (a *Agent) listSharedStates() map[string]resource.SharedState {
+	states := a.sharedStorage.ListStates()
+	for name, state := range states {
+		state.ClusterLoad = a.health.FindStorageLoad(name)
+		states[name] = state
+	}
+	return states
+}
+
+func (a *Agent) noteFullStorages() {
+	isFull := map[string]bool{}
+	for _, pool := range a.describeStorage() {
+		if pool.IsShared && pool.Data.IsFull {
+			isFull[pool.Name] = true
+		}
+	}
+	a.sharedStorage.SetFull(isFull)
+}
+
+func (a *Agent) describeSharedStorages(now *view.View) (all []health.StorageFacts) {
+	states := a.sharedStorage.ListStates()
+	for _, name := range slices.Sorted(maps.Keys(states)) {
+		facts := describeStorageUse(now, name)
+		if state := states[name]; state.Outage != resource.NoOutage {
+			a.addOutage(&facts, state)
+		}
+		facts.VictimCount = len(facts.Victims)
+		facts.KeepLargest()
+		all = append(all, facts)
+	}
+	return all
+}
+
+func describeStorageUse(now *view.View, name string) health.StorageFacts {
+	facts := health.StorageFacts{Name: name}
+	var servedIOPS, delay float64
+	for i := range now.VMs {
+		vm := &now.VMs[i]
+		for _, use := range vm.Usage.Shared {
+			if use.Storage != name {
+				continue
+			}
+			entry := health.StorageVM{Name: room.CutText(vm.Domain.Name, maxReportedVMName), Load: use.Load, IOPS: use.IOPS,
+				BytesPerSecond: use.Bytes[resource.Out] + use.Bytes[resource.In], Loss: use.Loss}
+			facts.Load += use.Load
+			facts.Consumers = append(facts.Consumers, entry)
+			if use.Loss >= resource.NoticeableLoss {
+				facts.Victims = append(facts.Victims, entry)
+			}
+			if use.IsServedAsUsual {
+				servedIOPS += use.IOPS
+			}
+			delay = max(delay, use.Delay)
+		}
+	}
+	isCongested := slices.ContainsFunc(now.Resources.Pools, func(p resource.Pool) bool { return p.IsShared && p.Name == name && p.IsContended })
+	switch {
+	case isCongested && delay >= resource.NoticeableLoss:
+		facts.State = health.StorageIsSlow
+	case servedIOPS >= minWitnessIOPS && delay < resource.NoticeableLoss:
+		facts.State = health.StorageIsNormal
+	}
+	return facts
+}
+
+// addOutage makes all VMs on the storage its victims. Those that are known to wait come first.
+func (a *Agent) addOutage(facts *health.StorageFacts, state resource.SharedState) {
+	if state.Outage == resource.Hung {
+		facts.State = health.StorageIsHung
+		facts.HungSince = state.Since
+		facts.IsInferred = state.IsInferred
+	}
+	facts.Victims = nil
+	for _, id := range state.VMs {
+		victim := health.StorageVM{Name: room.CutText(a.findVMName(id), maxReportedVMName)}
+		if slices.Contains(state.Stalled, id) {
+			victim.Loss = 1
+		}
+		facts.Victims = append(facts.Victims, victim)
+	}
+}
