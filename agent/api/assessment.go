@@ -21,6 +21,8 @@ type Assessment struct {
 	Waited []Consumer `json:"waited"`
 	// Slowed lists the VMs that lost a noticeable share of their time to any resource, the one with most first.
 	Slowed []Consumer `json:"slowed,omitempty"`
+	// SlowStorages are the shared storages to which VMs lost a noticeable share of their time.
+	SlowStorages []SlowStorage `json:"slow_storages,omitempty"`
 	// SizedVMs counts the running VMs that have enough history to judge their size.
 	SizedVMs   int           `json:"sized_vms"`
 	RunningVMs int           `json:"running_vms"`
@@ -124,4 +126,13 @@ type MemoryTrend struct {
 	HorizonDays int        `json:"horizon_days"`
 	FullAt      *time.Time `json:"full_at"`
 	FailoverAt  *time.Time `json:"failover_at"`
+}
+
+// SlowStorage is a shared storage that was slow, hung or full.
+type SlowStorage struct {
+	Name string `json:"name"`
+	// Victims are the names of the VMs that lost most time.
+	Victims []string `json:"victims"`
+	// Consumers are the names of the VMs that read and wrote most bytes.
+	Consumers []string `json:"consumers"`
 }

@@ -29,6 +29,9 @@ const (
 	IncidentOwnLimit    IncidentCause = "own-limit"       // the VM used all that it may
 	IncidentMigration   IncidentCause = "migration"
 	IncidentUnexplained IncidentCause = "unexplained" // the VM waited although the host was not full
+	IncidentOwnLoad     IncidentCause = "own-load"    // the VM itself saturated a shared storage
+	IncidentStorageHung IncidentCause = "storage-hung"
+	IncidentStorageFull IncidentCause = "storage-full"
 )
 
 // Resource is cpu, memory, disk or network. Amounts of them are in cores, MiB and bytes per second.
@@ -44,7 +47,7 @@ const (
 
 // Incident is a time in which a VM was slowed down by one cause.
 type Incident struct {
-	// Cause is noisy-neighbour, host-load, overload, own-limit, migration or unexplained.
+	// Cause is noisy-neighbour, host-load, overload, own-limit, migration, unexplained, own-load, storage-hung or storage-full.
 	Cause IncidentCause `json:"cause"`
 	// Resource is cpu, memory, disk or network, in cores, MiB or bytes per second. A migration has none.
 	Resource Resource  `json:"resource,omitempty"`
@@ -60,6 +63,8 @@ type Incident struct {
 	// DiskLatencyS is the mean time of its disk requests. IsShared is true if they went to shared storage.
 	DiskLatencyS float64 `json:"disk_latency_s,omitempty"`
 	IsShared     bool    `json:"shared,omitempty"` // its disks are on shared storage
+	// Storages are the VM's shared storages, if one of them was the cause. The consumers are then those of all hosts.
+	Storages []string `json:"storages,omitempty"`
 	// SwapInBps is what the guest read from its own swap.
 	SwapInBps float64 `json:"swap_in_bytes_per_s,omitempty"`
 	// Used and Limit are those of the VM if it was at its own limit, and else those of the host. An unknown Limit is 0.
@@ -86,6 +91,8 @@ type Neighbour struct {
 	Usual *float64 `json:"usual"`
 	// IOPS is set for the disk, if it is known.
 	IOPS float64 `json:"iops,omitempty"`
+	// Host is set for a consumer of shared storage.
+	Host string `json:"host,omitempty"`
 	// IsNew is true if the VM had just started or arrived on the host.
 	IsNew   bool `json:"is_new,omitempty"`
 	IsCause bool `json:"is_cause,omitempty"`

@@ -1781,6 +1781,11 @@ components:
           items:
             $ref: '#/components/schemas/Consumer'
           type: array
+        slow_storages:
+          description: slow_storages are the shared storages to which VMs lost a noticeable share of their time.
+          items:
+            $ref: '#/components/schemas/SlowStorage'
+          type: array
         sized_vms:
           description: sized_vms counts the running VMs that have enough history to judge their size.
           type: integer
@@ -3457,7 +3462,7 @@ components:
       description: Incident is a time in which a VM was slowed down by one cause.
       properties:
         cause:
-          description: cause is noisy-neighbour, host-load, overload, own-limit, migration or unexplained.
+          description: cause is noisy-neighbour, host-load, overload, own-limit, migration, unexplained, own-load, storage-hung or storage-full.
           type: string
         resource:
           description: resource is cpu, memory, disk or network, in cores, MiB or bytes per second. A migration has none.
@@ -3485,6 +3490,11 @@ components:
         shared:
           description: its disks are on shared storage
           type: boolean
+        storages:
+          description: storages are the VM's shared storages, if one of them was the cause. The consumers are then those of all hosts.
+          items:
+            type: string
+          type: array
         swap_in_bytes_per_s:
           description: swap_in_bytes_per_s is what the guest read from its own swap.
           type: number
@@ -4137,6 +4147,9 @@ components:
         iops:
           description: IOPS is set for the disk, if it is known.
           type: number
+        host:
+          description: host is set for a consumer of shared storage.
+          type: string
         is_new:
           description: is_new is true if the VM had just started or arrived on the host.
           type: boolean
@@ -5829,6 +5842,26 @@ components:
           type: string
       required:
       - items
+      type: object
+    SlowStorage:
+      description: SlowStorage is a shared storage that was slow, hung or full.
+      properties:
+        name:
+          type: string
+        victims:
+          description: victims are the names of the VMs that lost most time.
+          items:
+            type: string
+          type: array
+        consumers:
+          description: consumers are the names of the VMs that read and wrote most bytes.
+          items:
+            type: string
+          type: array
+      required:
+      - name
+      - victims
+      - consumers
       type: object
     Status:
       description: Status is how the agent and its host are.

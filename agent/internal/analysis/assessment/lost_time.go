@@ -103,6 +103,9 @@ func (d *Displaced) AddVM(history usage.Columns, first, step int, share float64)
 		if peak := history[metric].Peak.At(step); peak >= resource.NoticeableLoss && slices.Contains(usage.LossMetrics[:], metric) {
 			value = min(1, value/peak)
 		}
+		if metric == api.MetricLostDisk && usage.WaitsForSharedStorage(history, step) {
+			continue // it would have lost that time on any host
+		}
 		sums[first+step] += usage.OrZero(share * value)
 	}
 }

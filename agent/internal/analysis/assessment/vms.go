@@ -128,6 +128,7 @@ func AssessVMs(a *api.Assessment, vms []*VM, now time.Time) {
 	slices.SortStableFunc(a.Waited, func(a, b api.Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
 	a.Slowed = slices.DeleteFunc(ListConsumers(vms), func(c api.Consumer) bool { return c.Loss == nil || c.Loss.Total < minLoss })
 	slices.SortStableFunc(a.Slowed, func(a, b api.Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
+	a.SlowStorages = listSlowStorages(vms)
 	a.Oversized, a.Growing = []api.OversizedVM{}, []api.GrowingVM{}
 	for _, vm := range vms {
 		if !vm.IsRunning {

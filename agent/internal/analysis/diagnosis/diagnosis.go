@@ -29,7 +29,8 @@ const (
 // Metrics are those that a Case needs.
 var Metrics = slices.Concat(usage.Metrics, usage.ContentionMetrics,
 	[]api.Metric{usage.MetricMajorFaults, usage.MetricOverhead, usage.MetricDiskDemand, usage.MetricSwapIn, usage.MetricAtIOLimit},
-	[]api.Metric{usage.MetricOwnDisk, usage.MetricOwnNetwork})
+	[]api.Metric{usage.MetricOwnDisk, usage.MetricOwnNetwork},
+	usage.SharedWaitMetrics, []api.Metric{usage.MetricSharedLoad, usage.MetricStorageRx, usage.MetricStorageTx})
 
 // Guest is a VM with what the host has measured of it.
 type Guest struct {
@@ -111,6 +112,7 @@ func (c *Case) FindIncidents() []api.Incident {
 		c.findOwnMemoryLimit(),
 		c.findOwnIOLimit(),
 		c.findSwapping(),
+		c.findStorageIncidents(),
 		c.findSaturation(api.ResourceDisk, c.Host.Measured.UseOf(api.ResourceDisk).Mean),
 		c.findSaturation(api.ResourceNetwork, c.findBusierDirection()),
 	)
@@ -175,7 +177,7 @@ func (c *Case) explainCPUWait(steps stepSet) api.Incident {
 	}
 	usualOwn := usage.Quantile(c.ReadBaseline(history.HostKey).Measured[api.MetricHostCPU].Mean, 0.5)
 	ownIncrease := max(0, own-usage.OrZero(usualOwn))
-	blamed := c.blameSuspects(&incident, suspects, ownIncrease)
+	blamed := blameSuspects(&incident, suspects, c.Victim.Entry.ID, ownIncrease)
 	isHostUnusual := ownIncrease >= minHostShare*incident.Limit && ownIncrease > blamed
 	if isHostUnusual || blamed == 0 && own >= incident.Limit/2 {
 		incident.Cause = api.IncidentHostLoad

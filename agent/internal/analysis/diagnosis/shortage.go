@@ -49,7 +49,9 @@ func (c *Case) findSwapping() []api.Incident {
 // findBusierDirection returns the load of the host's network, whose limit applies to each direction.
 func (c *Case) findBusierDirection() api.Values {
 	load := c.Grid.NewValues()
-	received, sent := c.Host.Measured[api.MetricNetRx].Mean, c.Host.Measured[api.MetricNetTx].Mean
+	host := c.Host.Measured
+	received := usage.AddValues(host[api.MetricNetRx].Mean, host[usage.MetricStorageRx].Mean)
+	sent := usage.AddValues(host[api.MetricNetTx].Mean, host[usage.MetricStorageTx].Mean)
 	for step := range load {
 		load[step] = max(usage.OrZero(received.At(step)), usage.OrZero(sent.At(step)))
 	}
@@ -60,6 +62,9 @@ func (c *Case) findBusierDirection() api.Values {
 func (c *Case) findSaturation(resource api.Resource, load api.Values) []api.Incident {
 	limit, own, lost := c.findCapacity(resource), c.Victim.Table.Measured.UseOf(resource).Mean, c.victimLoss(resource)
 	steps := c.selectSteps(func(step int) bool {
+		if resource == api.ResourceDisk && usage.WaitsForSharedStorage(c.Victim.Table.Measured, step) {
+			return false // see findStorageIncidents
+		}
 		if resource == api.ResourceDisk && c.usesSharedStorage(&c.Victim) && lacksCPU(c.Victim.Table.Measured, step) {
 			return false // only QEMU measures that latency, and its own CPU wait is part of it
 		}
@@ -83,7 +88,7 @@ func (c *Case) explainShortage(resource api.Resource, steps stepSet, load api.Va
 		if incident.IsShared {
 			incident.Limit = 0
 		}
-		c.blameSuspects(&incident, suspects, 0)
+		blameSuspects(&incident, suspects, c.Victim.Entry.ID, 0)
 		if own := c.meanOver(episode, c.Host.Measured[ownShareOf[resource]].Mean); c.isHostCause(&incident, own) {
 			blameHost(&incident, own)
 		}

@@ -190,7 +190,7 @@ func countKnown(values api.Values) int {
 
 // blameSuspects sets the cause and the consumers of an incident on a full host. It returns the increase of the VMs
 // that it names.
-func (c *Case) blameSuspects(incident *api.Incident, suspects []suspect, hostIncrease float64) (blamed float64) {
+func blameSuspects(incident *api.Incident, suspects []suspect, exemptVM string, hostIncrease float64) (blamed float64) {
 	total, load := hostIncrease, 0.0
 	for _, s := range suspects {
 		total += s.increase
@@ -201,7 +201,7 @@ func (c *Case) blameSuspects(incident *api.Incident, suspects []suspect, hostInc
 	for i := range suspects {
 		s := &suspects[i]
 		isLarge := s.increase >= leastIncrease
-		if s.VM != c.Victim.Entry.ID && isLarge && s.load > unusualFactor*s.ceiling {
+		if s.VM != exemptVM && isLarge && s.load > unusualFactor*s.ceiling {
 			s.IsCause = true
 			incident.Cause = api.IncidentNeighbour
 			blamed += s.increase

@@ -186,6 +186,9 @@ const stayReaders = 4
 func (s *Service) answerDisplaced(ctx context.Context, r request) (assessment.Displaced, error) {
 	out := assessment.NewDisplaced(r.Grid, r.Metrics)
 	metrics := append(slices.Collect(maps.Keys(out.Resources)), usage.MetricDemand)
+	if slices.Contains(metrics, api.MetricLostDisk) {
+		metrics = append(metrics, usage.SharedWaitMetrics...)
+	}
 	hostSeconds, err := s.reader.ReadHostSeconds(r.Grid)
 	if err != nil {
 		return out, err

@@ -66,6 +66,7 @@ func (s *Service) Diagnose(ctx context.Context, name string, p api.Period) (api.
 		}
 	}
 	s.completeFromSources(ctx, g, arrivals)
+	s.addStorageUsers(ctx, &d, g)
 	for _, m := range mergeMigrations(lists) {
 		d.Incidents = append(d.Incidents, diagnosis.NewMigrationIncident(m))
 	}
@@ -73,52 +74,59 @@ func (s *Service) Diagnose(ctx context.Context, name string, p api.Period) (api.
 	return d, nil
 }
 
+func checkDiagnosisGrid(g usage.Grid) error {
+	if g.Len > maxDiagnosisSteps || g.Step > usage.CoarseStep {
+		return errLongDiagnosis
+	}
+	return nil
+}
+
 func (s *Service) answerDiagnosis(ctx context.Context, r request) (out hostDiagnosis, err error) {
-	if r.Grid.Len > maxDiagnosisSteps || r.Grid.Step > usage.CoarseStep {
-		return out, errLongDiagnosis
+	if err := checkDiagnosisGrid(r.Grid); err != nil {
+		return out, err
 	}
 	if out.Migrations, err = s.listMigrations(ctx, r); err != nil {
 		return out, err
 	}
-	c, err := s.readCase(ctx, r)
-	if c == nil || err != nil {
+	victim, err := s.reader.ReadVM(r.VM, r.Grid, diagnosis.Metrics...)
+	if err != nil || len(victim.Measured) == 0 {
 		return out, err
 	}
-	end := r.Grid.From.Truncate(usage.CoarseStep)
-	baselines := baselineCache{reader: s.reader, grid: usage.NewGrid(end.Add(-baselineTime), end, usage.CoarseStep), tables: map[string]usage.Table{}}
-	c.ReadBaseline = baselines.readTable
+	c, baselines, err := s.readCase(ctx, r.Grid)
+	if err != nil {
+		return out, err
+	}
+	c.Victim = diagnosis.Guest{Entry: usage.Entry{ID: r.VM}, Table: victim}
+	for _, e := range s.listEntries() {
+		if e.ID == r.VM {
+			c.Victim.Entry = e
+		}
+	}
+	if c.Copies, err = s.listCopies(ctx, r.Grid); err != nil {
+		return out, err
+	}
 	out.Host = new(c.Summarize())
 	out.Incidents = c.FindIncidents()
 	return out, cmp.Or(baselines.err, s.addDecisions(out.Host, out.Incidents))
 }
 
-// readCase returns nil if this host did not measure the VM in the period.
-func (s *Service) readCase(ctx context.Context, r request) (*diagnosis.Case, error) {
-	victim, err := s.reader.ReadVM(r.VM, r.Grid, diagnosis.Metrics...)
-	if err != nil || len(victim.Measured) == 0 {
-		return nil, err
-	}
-	v := s.opts.View()
-	c := &diagnosis.Case{HostName: s.opts.Name, Grid: r.Grid, Victim: diagnosis.Guest{Entry: usage.Entry{ID: r.VM}, Table: victim}}
-	c.Resources = v.Resources
+// readCase returns the history of this host and its VMs, without a victim and copies.
+func (s *Service) readCase(ctx context.Context, g usage.Grid) (c *diagnosis.Case, baselines *baselineCache, err error) {
+	end := g.From.Truncate(usage.CoarseStep)
+	baselines = &baselineCache{reader: s.reader, grid: usage.NewGrid(end.Add(-baselineTime), end, usage.CoarseStep), tables: map[string]usage.Table{}}
+	c = &diagnosis.Case{HostName: s.opts.Name, Grid: g, Resources: s.opts.View().Resources, ReadBaseline: baselines.readTable}
 	for _, e := range s.listEntries() {
-		if e.ID == r.VM {
-			c.Victim.Entry = e
-		}
-		if !e.MayHaveData(r.Grid.From, r.Grid.End()) {
+		if !e.MayHaveData(g.From, g.End()) {
 			continue
 		}
-		table, err := s.reader.ReadVM(e.ID, r.Grid, diagnosis.Metrics...)
+		table, err := s.reader.ReadVM(e.ID, g, diagnosis.Metrics...)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		c.Guests = append(c.Guests, diagnosis.Guest{Entry: e, Table: table})
 	}
-	if c.Copies, err = s.listCopies(ctx, r.Grid); err != nil {
-		return nil, err
-	}
-	c.Host, err = s.reader.ReadHost(r.Grid, diagnosis.Metrics...)
-	return c, err
+	c.Host, err = s.reader.ReadHost(g, diagnosis.Metrics...)
+	return c, baselines, err
 }
 
 // baselineCache reads the week of each VM once, and keeps the first error.
@@ -146,7 +154,7 @@ func (b *baselineCache) readTable(id string) usage.Table {
 // addDecisions lists what the planner decided during the longest incident that a migration could have relieved.
 func (s *Service) addDecisions(host *api.DiagnosedHost, incidents []api.Incident) error {
 	host.Decisions = []api.PastDecision{}
-	incidents = slices.DeleteFunc(slices.Clone(incidents), func(i api.Incident) bool { return i.Cause == api.IncidentOwnLimit })
+	incidents = slices.DeleteFunc(slices.Clone(incidents), func(i api.Incident) bool { return i.Cause == api.IncidentOwnLimit || i.IsShared })
 	if len(incidents) == 0 {
 		return nil
 	}

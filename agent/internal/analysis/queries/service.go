@@ -88,6 +88,7 @@ func (s *Service) Run(ctx context.Context) error {
 	contentionMethod.registerWith(s)
 	accountsMethod.registerWith(s)
 	diagnosisMethod.registerWith(s)
+	storageUsersMethod.registerWith(s)
 	activityMethod.registerWith(s)
 	loadMethod.registerWith(s)
 	levelsMethod.registerWith(s)
@@ -149,6 +150,8 @@ type request struct {
 	Stays []assessment.Stay `json:"stays,omitempty"`
 	// Metrics are read of the Stays, in addition to their CPU demand.
 	Metrics []api.Metric `json:"metrics,omitempty"`
+	// Incidents are those for storageUsersMethod.
+	Incidents []api.Incident `json:"incidents,omitempty"`
 	// ForSizing asks for the peaks of all stored days, too.
 	ForSizing bool `json:"for_sizing,omitempty"`
 }

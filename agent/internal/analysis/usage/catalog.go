@@ -47,6 +47,9 @@ type Entry struct {
 	IsRunning bool      `json:"is_running,omitempty"`
 	// Sizes has the oldest one first.
 	Sizes []Size `json:"sizes"`
+	// SharedStorages and HasLocalDisks say where its disks were last.
+	SharedStorages []string `json:"shared_storages,omitempty"`
+	HasLocalDisks  bool     `json:"has_local_disks,omitempty"`
 
 	savedAt time.Time
 }
@@ -137,6 +140,15 @@ func (e *Entry) noteVM(now time.Time, vm *vms.VM) (hasChanged bool) {
 	if size != last {
 		size.Since = now
 		e.Sizes = slices.Concat(e.Sizes[max(0, len(e.Sizes)+1-maxSizes):], []Size{size})
+	}
+	if IsKnown(vm.Usage.IOPS) {
+		var storages []string
+		for _, use := range vm.Usage.Shared {
+			storages = append(storages, use.Storage)
+		}
+		hasChanged = hasChanged || !slices.Equal(storages, e.SharedStorages)
+		e.SharedStorages = storages
+		e.HasLocalDisks = vm.Usage.UsesLocalDisks
 	}
 	e.ID, e.Name, e.Reference = dom.ID, dom.Name, dom.Reference
 	e.LastSeen, e.IsRunning = now, true

@@ -21,6 +21,12 @@ const (
 	MetricAtIOLimit   api.Metric = "at_io_limit_share"
 	MetricOwnDisk     api.Metric = "own_disk_share"
 	MetricOwnNetwork  api.Metric = "own_network_share"
+	MetricSharedLoad  api.Metric = "shared_load_bytes_per_s"
+	MetricSharedDelay api.Metric = "shared_delay_share"
+	MetricSharedHung  api.Metric = "shared_hung"
+	MetricSharedFull  api.Metric = "shared_full"
+	MetricStorageRx   api.Metric = "storage_rx_bytes_per_s"
+	MetricStorageTx   api.Metric = "storage_tx_bytes_per_s"
 )
 
 // signalsOf has the signals of each metric. A later one fills the gaps of an earlier one.
@@ -41,6 +47,12 @@ var signalsOf = map[api.Metric][]history.Signal{
 	MetricAtIOLimit:          {history.AtIOLimit},
 	MetricOwnDisk:            {history.OwnDiskShare},
 	MetricOwnNetwork:         {history.OwnNetworkShare},
+	MetricSharedLoad:         {history.SharedLoad},
+	MetricSharedDelay:        {history.SharedDelay},
+	MetricSharedHung:         {history.SharedHung},
+	MetricSharedFull:         {history.SharedFull},
+	MetricStorageRx:          {history.StorageRx},
+	MetricStorageTx:          {history.StorageTx},
 	api.MetricDiskIOPS:       {history.DiskIOPS},
 	api.MetricDiskLatency:    {history.DiskLatency},
 	api.MetricLostCPU:        {history.LostCPU},
@@ -58,6 +70,15 @@ var LossMetrics = [...]api.Metric{api.MetricLostCPU, api.MetricLostMemory, api.M
 
 // ContentionMetrics follow Metrics in a timeline.
 var ContentionMetrics = append([]api.Metric{api.MetricDiskIOPS, api.MetricDiskLatency}, LossMetrics[:]...)
+
+// SharedWaitMetrics are those that WaitsForSharedStorage needs.
+var SharedWaitMetrics = []api.Metric{MetricSharedDelay, MetricSharedHung, MetricSharedFull}
+
+// WaitsForSharedStorage reports whether shared storage accounts for most of a VM's loss to disks in a step.
+func WaitsForSharedStorage(vm Columns, step int) bool {
+	lost := vm[api.MetricLostDisk].Mean.At(step)
+	return slices.ContainsFunc(SharedWaitMetrics, func(metric api.Metric) bool { return vm[metric].Mean.At(step) > lost/2 })
+}
 
 // Store is the history: history.Store.
 type Store interface {
@@ -215,7 +236,7 @@ var metricsOf = map[api.Resource][]api.Metric{
 	api.ResourceCPU:     {api.MetricCPU},
 	api.ResourceMemory:  {api.MetricMemoryResident},
 	api.ResourceDisk:    {api.MetricDiskRead, api.MetricDiskWrite},
-	api.ResourceNetwork: {api.MetricNetRx, api.MetricNetTx},
+	api.ResourceNetwork: {api.MetricNetRx, api.MetricNetTx, MetricStorageRx, MetricStorageTx},
 }
 
 // UseOf returns the use of a resource, in both directions together.

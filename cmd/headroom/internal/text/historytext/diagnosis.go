@@ -32,7 +32,11 @@ func DescribeDiagnosis(d *api.Diagnosis) (out Diagnosis) {
 			out.Findings = append(out.Findings, verdict, evidence)
 		}
 		if len(i.Consumers) > 0 && len(out.Tables) == 0 {
-			out.Tables = append(out.Tables, tabulateNeighbours("Largest consumers on "+i.Host, i.Consumers))
+			place := i.Host
+			if len(i.Storages) > 0 {
+				place = nameStorage(i)
+			}
+			out.Tables = append(out.Tables, tabulateNeighbours("Largest consumers on "+place, i.Consumers))
 		}
 	}
 	if len(d.Incidents) == 0 {
@@ -124,6 +128,9 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 	if i.AffectedS < 0.8*i.To.Sub(i.From).Seconds() {
 		when += ", for " + display.RoughDuration(i.AffectedS) + " in total"
 	}
+	if i.IsShared {
+		return describeStorageIncident(vm, when, i)
+	}
 	used := formatAmount(i.Resource, i.Used)
 	if i.Limit > 0 {
 		used += " of " + formatAmount(i.Resource, i.Limit)
@@ -137,12 +144,6 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 	}
 	evidence = fmt.Sprintf("%s, the load on %s was %s", when, i.Host, used) + describeEffect(vm, i)
 	verdict = fmt.Sprintf("%s waited for %s on %s", vm, nameResource(i.Resource), i.Host)
-	if i.IsShared {
-		evidence = fmt.Sprintf("%s, its shared storage was slow%s. No migration helps, and VMs of other hosts may have loaded it", when, describeEffect(vm, i))
-	}
-	if i.IsShared && i.Cause != api.IncidentNeighbour {
-		return vm + " waited for its disks on shared storage.", evidence + "."
-	}
 	switch i.Cause {
 	case api.IncidentNeighbour:
 		return verdict + " because of a noisy neighbour: " + describeCulprits(i) + ".", evidence + "."
@@ -195,14 +196,21 @@ func describeCulprits(i *api.Incident) string {
 		switch {
 		case !n.IsCause:
 		case !n.IsNew && n.Usual == nil:
-			culprits = append(culprits, fmt.Sprintf("%s used %s, more than usual", n.Name, used))
+			culprits = append(culprits, fmt.Sprintf("%s used %s, more than usual", nameNeighbour(n), used))
 		case n.IsNew:
-			culprits = append(culprits, fmt.Sprintf("%s was new on the host and used %s", n.Name, used))
+			culprits = append(culprits, fmt.Sprintf("%s was new on the host and used %s", nameNeighbour(n), used))
 		default:
-			culprits = append(culprits, fmt.Sprintf("%s used %s instead of its usual %s", n.Name, used, formatAmount(n.Resource, *n.Usual)))
+			culprits = append(culprits, fmt.Sprintf("%s used %s instead of its usual %s", nameNeighbour(n), used, formatAmount(n.Resource, *n.Usual)))
 		}
 	}
 	return strings.Join(culprits, ", and ")
+}
+
+func nameNeighbour(n api.Neighbour) string {
+	if n.Host == "" {
+		return n.Name
+	}
+	return n.Name + " on " + n.Host
 }
 
 func describeUse(n api.Neighbour) string {
@@ -219,7 +227,7 @@ func tabulateNeighbours(title string, list []api.Neighbour) Table {
 	t := Table{Title: title, Head: []string{"VM", "Resource", "Used", "Usual"}}
 	for _, n := range list {
 		format := func(amount float64) string { return formatAmount(n.Resource, amount) }
-		t.addRow(n.VM, n.Name, nameResource(n.Resource), describeUse(n), display.IfKnown(n.Usual, format))
+		t.addRow(n.VM, nameNeighbour(n), nameResource(n.Resource), describeUse(n), display.IfKnown(n.Usual, format))
 	}
 	return t
 }
@@ -233,7 +241,7 @@ func (d *Diagnosis) addDecisions(h *api.DiagnosedHost, incidents []api.Incident)
 		t.Note = "`headroom decisions` lists further ones."
 	}
 	wasContended := slices.ContainsFunc(incidents, func(i api.Incident) bool {
-		return i.Host == h.Host && i.Cause != api.IncidentOwnLimit && i.Cause != api.IncidentMigration
+		return i.Host == h.Host && !i.IsShared && i.Cause != api.IncidentOwnLimit && i.Cause != api.IncidentMigration
 	})
 	if len(t.Rows) > 0 {
 		d.Tables = append(d.Tables, t)

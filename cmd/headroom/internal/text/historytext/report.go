@@ -69,6 +69,7 @@ func NewReportWithRunway(r *api.ClusterReport, runway *api.Runway, rows int) Rep
 		worst := &a.Slowed[0]
 		out.addFinding("%s lost time to contention, %s most (%s).", display.Count(len(a.Slowed), "VM"), worst.Name, display.Loss(worst.Loss))
 	}
+	out.addSlowStorages(a.SlowStorages)
 	out.Risks = slices.Clone(out.Findings[len(out.Benefit):])
 	planTables := out.addPlan(a)
 	if r.Assessment == nil {
