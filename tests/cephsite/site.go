@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"headroom/tests/cluster"
@@ -22,6 +23,8 @@ const (
 	quotaCores = 1.9
 )
 
+var startedSites atomic.Int64
+
 // Site is a lab whose agents are prepared.
 type Site struct {
 	*cluster.Cluster
@@ -34,7 +37,7 @@ type Site struct {
 // Start creates a lab, but starts neither Ceph nor the agents. program is the path of headroom.
 func Start(ctx context.Context, program string, hosts int) (*Site, error) {
 	// Any Rate skips the calibration, which only demand scripts need.
-	l, err := lab.Up(ctx, lab.Options{Name: fmt.Sprint("ceph", os.Getpid()), Hosts: hosts, Quota: quotaCores, Rate: 1})
+	l, err := lab.Up(ctx, lab.Options{Name: fmt.Sprintf("ceph%d-%d", os.Getpid(), startedSites.Add(1)), Hosts: hosts, Quota: quotaCores, Rate: 1})
 	if err != nil {
 		return nil, fmt.Errorf("start the lab: %w", err)
 	}

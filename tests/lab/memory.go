@@ -115,16 +115,30 @@ func (h *Host) LimitMemory(ctx context.Context, totalMiB, ownMiB int) error {
 
 // LimitSwapReads limits the requests per second with which the host's VMs read the disk of AddSwap. Call it before the host has VMs.
 func (h *Host) LimitSwapReads(ctx context.Context, iops int) error {
-	stack, err := h.Exec(ctx, "sh", "-ec", `lsblk -nrso MAJ:MIN "$(findmnt -nvo SOURCE -T "$1")"`, "sh", dataRoot)
+	_, err := h.limitDataDisk(ctx, "read", iops)
+	return err
+}
+
+// LimitWrites limits the requests per second with which the host's VMs and one more process write below Dir.
+func (h *Host) LimitWrites(ctx context.Context, pid, iops int) error {
+	dir, err := h.limitDataDisk(ctx, "write", iops)
 	if err != nil {
 		return err
 	}
+	return os.WriteFile(filepath.Join(dir, "cgroup.procs"), fmt.Append(nil, pid), 0o644)
+}
+
+// limitDataDisk returns the cgroup that has the limit.
+func (h *Host) limitDataDisk(ctx context.Context, direction string, iops int) (string, error) {
+	stack, err := h.Exec(ctx, "sh", "-ec", `lsblk -nrso MAJ:MIN "$(findmnt -nvo SOURCE -T "$1")"`, "sh", dataRoot)
+	if err != nil {
+		return "", err
+	}
 	stack = strings.TrimSpace(stack)
 	disk := stack[strings.LastIndexByte(stack, '\n')+1:]
-	_, err = h.setLimit(
-		cgroupSetting{"blkio.throttle.read_iops_device", fmt.Sprintf("%s %d", disk, iops)},
-		cgroupSetting{"io.max", fmt.Sprintf("%s riops=%d", disk, iops)})
-	return err
+	return h.setLimit(
+		cgroupSetting{"blkio.throttle." + direction + "_iops_device", fmt.Sprintf("%s %d", disk, iops)},
+		cgroupSetting{"io.max", fmt.Sprintf("%s %ciops=%d", disk, direction[0], iops)})
 }
 
 func swapFile(lab string) string { return filepath.Join(dataRoot, lab, "swap") }

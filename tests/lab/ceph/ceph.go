@@ -74,7 +74,7 @@ mon_cluster_log_file = %[3]s/cluster.log
 mon_data = %[3]s/mon
 mgr_data = %[3]s/mgr
 mgr_module_path = %[3]s/mgr
-osd_data = %[3]s/osd$id
+osd_data = %[5]s/osd$id
 mon_data_avail_warn = 1
 mon_data_avail_crit = 0
 mon_warn_on_pool_no_redundancy = false
@@ -89,9 +89,9 @@ func (c *Cluster) writeConfig() error {
 	for _, h := range c.options.OSDs {
 		hosts[h.Name()] = true
 	}
-	text := fmt.Sprintf(configTemplate, c.FSID, c.options.Address, c.dir, min(len(hosts), 3))
-	if dir := c.options.BlueStoreDir; dir != "" {
-		text += "bluestore_block_size = 2147483648\nbluestore_block_path = " + dir + "/osd$id.block\n"
+	text := fmt.Sprintf(configTemplate, c.FSID, c.options.Address, c.dir, min(len(hosts), 3), cmp.Or(c.options.BlueStoreDir, c.dir))
+	if c.options.BlueStoreDir != "" {
+		text += "bluestore_block_size = 2147483648\n"
 	} else {
 		text += "osd_objectstore = memstore\nmemstore_device_bytes = 1073741824\n"
 	}

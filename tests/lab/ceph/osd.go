@@ -12,8 +12,7 @@ import (
 )
 
 const createOSDScript = `ceph osd create "$2" "$1"
-mkdir -p "osd$1" /run/ceph
-[ -z "$3" ] || truncate -s 2G "$3/osd$1.block"
+mkdir -p "${3:-.}/osd$1" /run/ceph
 ceph-osd -i "$1" --mkfs --osd-uuid "$2"`
 
 func (c *Cluster) createOSD(ctx context.Context, id int) error {
@@ -25,7 +24,7 @@ func (c *Cluster) createOSD(ctx context.Context, id int) error {
 
 // StartOSD starts an OSD that was stopped. It does not wait until the OSD is up.
 func (c *Cluster) StartOSD(ctx context.Context, id int) error {
-	_, err := c.RunScript(ctx, c.options.OSDs[id], `ceph-osd -i "$1" --osd-fast-shutdown=false >"osd$1.out" 2>&1`, strconv.Itoa(id))
+	_, err := c.RunScript(ctx, c.options.OSDs[id], `ceph-osd -i "$1" --osd-fast-shutdown=false >"osd$1.out" 2>&1 || { head -n 20 "osd$1.out" >&2; exit 1; }`, strconv.Itoa(id))
 	return err
 }
 
@@ -52,13 +51,29 @@ func (c *Cluster) signalAllOSDs(signal syscall.Signal) error {
 
 // SignalDaemon sends a signal to a daemon, such as osd.0 or mon.a.
 func (c *Cluster) SignalDaemon(name string, signal syscall.Signal) error {
-	text, err := os.ReadFile(filepath.Join(c.dir, name+".pid"))
+	pid, err := c.findDaemon(name)
 	if err != nil {
-		return fmt.Errorf("find %s: %w", name, err)
-	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil {
-		return fmt.Errorf("find %s: %w", name, err)
+		return err
 	}
 	return syscall.Kill(pid, signal)
+}
+
+// LimitOSD limits the writes per second of an OSD whose BlueStoreDir is below its host's Dir.
+func (c *Cluster) LimitOSD(ctx context.Context, id, iops int) error {
+	pid, err := c.findDaemon(fmt.Sprint("osd.", id))
+	if err != nil {
+		return err
+	}
+	return c.options.OSDs[id].LimitWrites(ctx, pid, iops)
+}
+
+func (c *Cluster) findDaemon(name string) (pid int, err error) {
+	text, err := os.ReadFile(filepath.Join(c.dir, name+".pid"))
+	if err == nil {
+		pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("find %s: %w", name, err)
+	}
+	return pid, nil
 }
