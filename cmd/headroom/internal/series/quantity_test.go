@@ -172,3 +172,24 @@ func TestMeanIsPreferredToOtherStatistics(t *testing.T) {
 		}
 	}
 }
+
+func TestCPUModesAreNoVMs(t *testing.T) {
+	const netdata = "time,guest_nice,guest,steal,softirq,irq,user,system,nice,iowait\n<A>,0,0,1,1,0,40,5,0,2\n<B>,0,0,1,1,0,50,8,0,2"
+	for _, text := range []string{netdata, "time,usr,sys\n<A>,40,5\n<B>,50,8"} {
+		for _, resource := range []Resource{CPU, AnyResource} {
+			if got := readAll(fill(text), Options{Resource: resource}); !strings.Contains(got, "CPU modes of one machine") {
+				t.Errorf("%q: %s", text, got)
+			}
+		}
+	}
+	for text, column := range map[string]string{
+		netdata: "user",
+		"time,user,system,nice,idle\n<A>,40,5,0,55\n<B>,50,8,0,42":  "",
+		"time,user,system,nice,cpu %\n<A>,40,5,0,45\n<B>,50,8,0,58": "",
+		"time,user,system,web1,db1\n<A>,1,1,1,1\n<B>,1,1,1,1":       "",
+	} {
+		if got := readAll(fill(text), Options{Resource: CPU, Column: column}); strings.Contains(got, "--column") {
+			t.Errorf("%q: %s", text, got)
+		}
+	}
+}

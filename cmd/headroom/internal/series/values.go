@@ -113,21 +113,6 @@ func (l *layout) areMeasures(columns []int) bool {
 	return l.isProxmox() || 2*count > len(columns) || len(l.modes) > 0
 }
 
-// findModes returns the columns that divide the time of one VM's CPUs among them, as "user", "system" and "idle" do.
-func (l *layout) findModes(columns []int) (modes []int) {
-	var all []string
-	for _, i := range columns {
-		words := splitWords(row{cells: l.keys}.cell(i))
-		if hasOnly(words, measures, qualifiers) && hasAny(words, modeWords...) {
-			modes, all = append(modes, i), append(all, words...)
-		}
-	}
-	if !hasAny(all, "idle") || !hasAny(all, userWords...) {
-		return nil
-	}
-	return modes
-}
-
 // chooseMeasure takes the wanted one of some figures about a VM.
 func (l *layout) chooseMeasure(columns []int, o *Options) error {
 	if i, err := l.findGiven("--vm", o.Series); o.Series != "" && l.vm == none && err == nil && slices.Contains(columns, i) {
@@ -149,6 +134,9 @@ func (l *layout) chooseMeasure(columns []int, o *Options) error {
 	}
 	best, err := l.chooseColumn(all, o)
 	l.values = []valueColumn{best}
+	if o.Resource <= CPU {
+		return l.explainModes(all, err)
+	}
 	return err
 }
 
