@@ -209,6 +209,8 @@ func (s *search) concludeStaying(out *Conclusion) {
 		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil
 		d.RelievedResource, d.RelievedPool, d.LargestConsumer = "", "", ""
 		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
+	} else if d.Cause == CauseContention {
+		d.Reason = cmp.Or(s.describeOversize(d.VM), d.Reason)
 	}
 	learnt.askedForCapacity = s.askForCapacity()
 	learnt.unprobed = s.advanceSweep()

@@ -306,6 +306,8 @@ func (r *Round) recordStaying(all []candidate) {
 		d.setAction(ActionStay, "no migration was found that lowers the risk of %.2f core-seconds by more than it costs", d.Inputs.Risk)
 	case blocked:
 		d.setAction(ActionStuck, "contention is expected, but no VM can leave; the best one, %s: %s", name, best.Refusals[0].Text)
+	case r.describeOversize(best.VM) != "":
+		d.setAction(ActionStuck, "%s", r.describeOversize(best.VM))
 	default:
 		d.setAction(ActionStuck, "%s should leave, but no other host can take it", name)
 	}

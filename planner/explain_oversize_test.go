@@ -1,0 +1,23 @@
+package planner
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func TestVMThatIsTooLargeForEveryHostIsToldSo(t *testing.T) {
+	h, peer, p := hostUnderPressure()
+	h.VMs[1] = testVM("web", 128, demandShape{level: 0.9, spread: 0.01})
+	h.VMs = h.VMs[1:]
+	for _, isDraining := range []bool{false, true} {
+		peer.Draining = isDraining
+		round := BeginRound(epoch, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1)))
+		d := round.Finish(func(need Need, _ []HostID) []Offer {
+			return []Offer{MakeOffer(epoch, *testHost("b", 0.5, 2048), need, p)}
+		}).Decision
+		if d.Action != ActionStuck || !strings.HasPrefix(d.Reason, "web alone needs more CPU than this host has") {
+			t.Errorf("the peer is drained: %v; %s: %s", isDraining, d.Action, d.Reason)
+		}
+	}
+}
