@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"sync"
 
@@ -19,7 +18,8 @@ type labTestbed struct {
 	name    string
 	cluster *cluster.Cluster
 	up      bool
-	users   *users // of the web server; nil between the runs
+	webPeak float64 // see sizeWebServer
+	users   *users  // of the web server; nil between the runs
 }
 
 func newLabTestbed(bin string) *labTestbed {
@@ -36,8 +36,11 @@ func (s *labTestbed) setUpHosts(ctx context.Context, showStep func(string)) erro
 		return fmt.Errorf("start the lab: %w", err)
 	}
 	showStep("creating the certificates and the gossip key of the cluster")
-	s.cluster, err = cluster.New(ctx, l, s.bin)
-	return err
+	if s.cluster, err = cluster.New(ctx, l, s.bin); err != nil {
+		return err
+	}
+	showStep("sizing the web server's load for this machine")
+	return s.sizeWebServer(ctx)
 }
 
 func (s *labTestbed) startRun(ctx context.Context, mode string, showStep func(string)) error {
@@ -49,11 +52,12 @@ func (s *labTestbed) startRun(ctx context.Context, mode string, showStep func(st
 		return err
 	}
 	for _, g := range guests {
-		showStep(fmt.Sprintf("booting %s on h%d: %s", g.name, g.host, g.demand))
 		o := lab.VMOptions{Name: g.name, Demand: g.demand}
 		if g.name == webServer {
 			o.Address = webAddress
+			o.Demand = formatWebDemand(s.webPeak)
 		}
+		showStep(fmt.Sprintf("booting %s on h%d: %s", g.name, g.host, o.Demand))
 		vm, err := s.cluster.Lab.CreateVM(ctx, s.cluster.Lab.Host(g.host), o)
 		if err != nil {
 			return fmt.Errorf("boot %s: %w", g.name, err)
@@ -61,13 +65,11 @@ func (s *labTestbed) startRun(ctx context.Context, mode string, showStep func(st
 		if g.name != webServer {
 			continue
 		}
-		script, err := demand.Parse(g.demand)
+		script, err := demand.Parse(o.Demand)
 		if err != nil {
 			return err
 		}
-		s.users = startUsers("http://"+webAddress+"/", script, vm.Started, func(ctx context.Context, _, address string) (net.Conn, error) {
-			return s.cluster.Lab.DialGuest(ctx, address)
-		})
+		s.users = startUsers("http://"+webAddress+"/", script, vm.Started, s.dialGuest)
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func (r *runner) runAll(ctx context.Context, results *[]runResult) error {
 // ends it.
 func (r *runner) openDisplay(stop func(), plain bool) (end func()) {
 	if plain {
-		p := &plainScreen{out: os.Stdout, seen: map[string]bool{}, decisions: map[string]string{}}
+		p := &plainScreen{out: os.Stdout, seen: map[string]bool{}}
 		r.display = p.printSnapshot
 		return func() {}
 	}
@@ -120,18 +120,18 @@ var numberPattern = regexp.MustCompile(`[0-9.]+`)
 
 // plainScreen prints changes, and the state of the hosts every five seconds.
 type plainScreen struct {
-	out       io.Writer
-	last      time.Time
-	step      string
-	title     string
-	link      string
-	seen      map[string]bool
-	decisions map[string]string // latest decision by host, without numbers
+	out   io.Writer
+	last  time.Time
+	step  string
+	title string
+	link  string
+	seen  map[string]bool // the events and decisions of this run
 }
 
 func (p *plainScreen) printSnapshot(s snapshot) {
 	if s.title != p.title {
 		p.title = s.title
+		clear(p.seen)
 		fmt.Fprintln(p.out, "==", s.title)
 	}
 	if s.link != p.link {
@@ -149,8 +149,8 @@ func (p *plainScreen) printSnapshot(s snapshot) {
 		}
 	}
 	for _, h := range s.hosts {
-		if key := numberPattern.ReplaceAllString(h.decision, "#"); h.decision != "" && key != p.decisions[h.name] {
-			p.decisions[h.name] = key
+		if key := h.name + numberPattern.ReplaceAllString(h.decision, "#"); h.decision != "" && !p.seen[key] {
+			p.seen[key] = true
 			fmt.Fprintf(p.out, "  %4.0f s  %s decides: %s\n", s.elapsed.Seconds(), h.name, h.decision)
 		}
 	}

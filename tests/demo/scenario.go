@@ -1,6 +1,9 @@
 package main
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // guest is one VM of the scenario.
 type guest struct {
@@ -32,8 +35,13 @@ var guests = []guest{
 	{2, "wiki", "constant:0.06"},
 	{0, "db", "ramp:0.03,0.16,52s,60s"}, // each VM starts some seconds after the one before
 	{0, "cache", "ramp:0.02,0.12,48s,60s"},
-	{0, webServer, "ramp:0.03,0.48,44s,60s"},
+	{0, webServer, formatWebDemand(maxWebPeak)},
 }
+
+// maxWebPeak is the web server's final demand on a fast machine.
+const maxWebPeak = 0.48
+
+func formatWebDemand(peak float64) string { return fmt.Sprintf("ramp:0.03,%.2f,44s,60s", peak) }
 
 // runDuration is the length of one run after the last VM has started. The demand is
 // constant for 44 s, in which the agents learn it, rises for 60 s, and stays at the top

@@ -33,3 +33,12 @@ func cpuTime(pid int) (time.Duration, error) {
 	}
 	return sum, nil
 }
+
+// ReadCPUTime returns the CPU time that the QEMU of a VM has used.
+func (h *Host) ReadCPUTime(vm string) (time.Duration, error) {
+	pid, err := h.VMPID(vm)
+	if err != nil {
+		return 0, err
+	}
+	return cpuTime(pid)
+}
