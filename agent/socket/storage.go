@@ -8,11 +8,14 @@ import (
 )
 
 var (
-	storageLabels       = []string{"pool", "part", "shared"}
-	descStorageCapacity = newDesc("storage_capacity_bytes", "Size of the data or the thin metadata of a storage pool.", storageLabels...)
-	descStorageUsed     = newDesc("storage_used_bytes", "Used space of a storage pool. Each host reports a shared one.", storageLabels...)
-	descStorageGrowth   = newDesc("storage_growth_bytes_per_second", "Lasting growth of a storage pool. Absent in its first four days.", storageLabels...)
-	descStorageFullIn   = newDesc("storage_full_in_seconds", "Time until a storage pool is full. Absent unless foreseeable.", storageLabels...)
+	descStorageCapacity = newDesc("storage_capacity_bytes", "Size of the data or the thin metadata of a storage pool.",
+		"pool", "part", "shared")
+	descStorageUsed = newDesc("storage_used_bytes", "Used space of a storage pool. Each host reports a shared one.",
+		"pool", "part", "shared")
+	descStorageGrowth = newDesc("storage_growth_bytes_per_second", "Lasting growth of a storage pool. Absent in its first four days.",
+		"pool", "part", "shared")
+	descStorageFullIn = newDesc("storage_full_in_seconds", "Time until a storage pool is full. Absent unless foreseeable.",
+		"pool", "part", "shared")
 )
 
 func collectStorage(pools []api.StoragePool, gauge emitFunc) {

@@ -30,7 +30,6 @@ planning round whether a VM should move. Rounds with the same result are one lin
 
 Actions:
   stay           no VM has to move
-  plan           a VM is to move later, before forecast contention
   move           a VM moves
   advise         a VM should move, but the agent runs in mode advise
   wait-approval  a VM should move and waits for ` + "`headroom approve`" + `
