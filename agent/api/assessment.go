@@ -133,6 +133,6 @@ type SlowStorage struct {
 	Name string `json:"name"`
 	// Victims are the names of the VMs that lost most time.
 	Victims []string `json:"victims"`
-	// Consumers are the names of the VMs that read and wrote most bytes.
+	// Consumers are the names of the VMs with the highest peaks of throughput.
 	Consumers []string `json:"consumers"`
 }

@@ -5854,7 +5854,7 @@ components:
             type: string
           type: array
         consumers:
-          description: consumers are the names of the VMs that read and wrote most bytes.
+          description: consumers are the names of the VMs with the highest peaks of throughput.
           items:
             type: string
           type: array

@@ -203,7 +203,11 @@ func (s *sharedStorage) listVictims(withLoss bool) string {
 func (s *sharedStorage) describeConsumers() string {
 	var parts []string
 	for _, vm := range s.Consumers {
-		parts = append(parts, fmt.Sprintf("%s on %s (%.0f IOPS, %.1f MB/s)", cleanName(vm.Name), vm.host, vm.IOPS, vm.BytesPerSecond/1e6))
+		use := fmt.Sprintf("%.0f IOPS", vm.IOPS)
+		if megabytes := vm.BytesPerSecond / 1e6; megabytes >= 1 {
+			use += fmt.Sprintf(", %.0f MB/s", megabytes)
+		}
+		parts = append(parts, fmt.Sprintf("%s on %s (%s)", cleanName(vm.Name), vm.host, use))
 	}
 	if len(parts) == 0 {
 		return ""

@@ -8,8 +8,8 @@ import (
 	"headroom/agent/platform"
 )
 
-// floodShare of a shared storage's load makes a VM that has added it the cause of its own delay.
-const floodShare = 0.75
+// A VM that has added floodShare of a shared storage's load causes its own delay. Below harmlessShare, it causes none of it.
+const harmlessShare, floodShare = 0.1, 0.3
 
 // Outage is why a shared storage completes no requests.
 type Outage string
@@ -82,6 +82,6 @@ func (s *storage) describeSharedUse(r *storageReading, guest guestIO, clusterLoa
 		Storage: s.name, Protocol: r.protocol, Load: guest.load(), IOPS: guest.requests,
 		IsServedAsUsual: guest.queue > 0 && !s.isCongested(r),
 		Bytes:           [Directions]float64{Out: guest.writtenBytes, In: guest.bytes - guest.writtenBytes},
-		Delay:           delay, Loss: delay * (1 - Ramp(addedShare, 0, floodShare)),
+		Delay:           delay, Loss: delay * (1 - Ramp(addedShare, harmlessShare, floodShare)),
 	}
 }

@@ -23,7 +23,7 @@ func listSlowStorages(vms []*VM) (slow []api.SlowStorage) {
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		victims := nameLargest(users[name], (*VM).findStorageLoss)
 		if len(victims) > 0 {
-			consumers := nameLargest(users[name], func(vm *VM) float64 { return vm.totals.Measured.Disk.Total })
+			consumers := nameLargest(users[name], func(vm *VM) float64 { return vm.totals.Measured.Disk.Peak })
 			slow = append(slow, api.SlowStorage{Name: name, Victims: victims, Consumers: consumers})
 		}
 	}

@@ -111,6 +111,9 @@ func (c *Case) addCalmUse(user *StorageUser, guest *Guest, onset int) {
 	addSteps(guest.Table.Measured, onset-1) // the step before the onset may have a part of the incident already
 	baseline := c.ReadBaseline(user.VM)
 	addSteps(baseline.Measured, len(baseline.Seconds)-1)
+	if len(loads) == 0 {
+		addSteps(guest.Table.Measured, onset)
+	}
 	user.HasHistory = len(loads) > 0
 	user.IsNew = !user.HasHistory && c.isNewOnHost(guest, baseline, onset)
 	user.Median = usage.OrZero(usage.Quantile(loads, 0.5))

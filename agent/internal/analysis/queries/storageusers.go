@@ -23,7 +23,9 @@ func (s *Service) answerStorageUsers(ctx context.Context, r request) (users stor
 	if err := checkDiagnosisGrid(r.Grid); err != nil {
 		return nil, err
 	}
-	c, baselines, err := s.readCase(ctx, r.Grid)
+	// The calm just before the period would otherwise fall between it and the baseline.
+	from := r.Grid.From.Truncate(usage.CoarseStep).Add(-usage.CoarseStep)
+	c, baselines, err := s.readCase(ctx, usage.NewGrid(from, r.Grid.End(), r.Grid.Step))
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (r *Report) addSlowStorages(storages []api.SlowStorage) {
 	for _, s := range storages {
 		text := fmt.Sprintf("Shared storage %s delayed %s.", s.Name, strings.Join(s.Victims, ", "))
 		if len(s.Consumers) > 0 {
-			text += " Its largest consumers: " + strings.Join(s.Consumers, ", ") + "."
+			text += " Its largest consumers, by their peaks: " + strings.Join(s.Consumers, ", ") + "."
 		}
 		r.addFinding("%s", text)
 	}
