@@ -11,7 +11,8 @@ import (
 )
 
 // maintainAll fails unless its command has run for all three hosts, each time on an empty one.
-const maintainAll = `maintain --no-reboot --force --timeout 2m \
+// It has a check, because an earlier test may have left a Gluster server on a host.
+const maintainAll = `maintain --no-reboot --force --timeout 2m --check true \
 	--exec '$PROGRAM vms --on $HEADROOM_HOST >vms; ! grep " running " vms && echo $HEADROOM_HOST >>maintained'
 	test $(sort -u maintained | wc -l) = 3`
 

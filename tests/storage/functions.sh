@@ -11,7 +11,8 @@ headroom() { "$program" --socket "$socket" "$@"; }
 
 operator() { "$program" --credentials "$credentials" "$@"; }
 
-maintain() { operator maintain $HOSTNAME --no-reboot "$@"; }
+# Some hosts serve the shared storage, which no update here stops.
+maintain() { operator maintain $HOSTNAME --no-reboot --ignore-storage "$@"; }
 
 # The alarms of earlier steps would block a rolling run.
 acknowledge_faults() { operator health --acknowledge >/dev/null || true; }
