@@ -31,10 +31,13 @@ stable_after = "5s"
 
 // JoinAgents makes one cluster of the agents on all machines, as docs/guide/tutorial.md
 // describes it, and returns when each of them may move VMs.
-func (g *Group) JoinAgents(ctx context.Context) error {
+func (g *Group) JoinAgents(ctx context.Context) error { return g.JoinAgentsWith(ctx, agentSettings) }
+
+// JoinAgentsWith is JoinAgents with other common settings, in TOML.
+func (g *Group) JoinAgentsWith(ctx context.Context, settings string) error {
 	// The first machine stands for the operator's own.
 	operator := g.Machine(1)
-	if err := operator.WriteFile(ctx, "/root/common.toml", agentSettings); err != nil {
+	if err := operator.WriteFile(ctx, "/root/common.toml", settings); err != nil {
 		return err
 	}
 	invite := fmt.Sprintf("headroom invite --cluster machines --hosts %d --settings common.toml", len(g.machines))
@@ -72,6 +75,12 @@ func (m *Machine) joinCluster(ctx context.Context, token string) (err error) {
 func (m *Machine) Status(ctx context.Context) (s api.Status, err error) {
 	err = m.ask(ctx, &s, "status")
 	return s, err
+}
+
+// Health returns the cluster's problems, as the machine's agent knows them.
+func (m *Machine) Health(ctx context.Context) (h api.Health, err error) {
+	err = m.ask(ctx, &h, "health || true") // a problem sets the exit code
+	return h, err
 }
 
 // VM returns what the machine's agent says about a VM.

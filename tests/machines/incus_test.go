@@ -16,7 +16,7 @@ import (
 
 var incusRelease = flag.String("incus", string(machines.TrixieIncus), "the release for TestIncusOnDebian, such as "+string(machines.TrixieIncus7))
 
-// avoidFirstCPUOnIncus is like avoidFirstCPU. The VMs of Incus run in its own unit.
+// avoidFirstCPUOnIncus is like machines.AvoidFirstCPU. The VMs of Incus run in its own unit.
 const avoidFirstCPUOnIncus = "systemctl set-property --runtime incus.service AllowedCPUs=1"
 
 // TestIncusOnDebian installs the package on a cluster of Incus, as docs/guide/incus.md says. Then a VM

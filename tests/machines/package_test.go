@@ -30,15 +30,6 @@ func requireMachines(t *testing.T) {
 const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 	printf '[Service]\nTimerSlackNSec=50ms\n' > /etc/systemd/system/headroom.service.d/timers.conf`
 
-// avoidFirstCPU runs libvirt's KVM guests on the second CPU. Whenever any emulated CPU restores its FPU state, QEMU
-// rewrites a word of the first CPU without a lock (cpu_clear_ignne). That word also says whether the CPU runs a nested
-// guest, so a guest there can hang or reset the machine. Installing the package makes systemd read the file.
-const avoidFirstCPU = `mkdir -p /etc/systemd/system/machine-.scope.d &&
-	printf '[Scope]\nAllowedCPUs=1\n' > /etc/systemd/system/machine-.scope.d/cpus.conf`
-
-// skipAptHooks keeps apt from indexing the manual pages and starting debconf at each installation. Both are slow on an emulated CPU.
-const skipAptHooks = "rm -f /var/lib/man-db/auto-update /etc/apt/apt.conf.d/70debconf"
-
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
@@ -65,10 +56,10 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 		}
 	})
 	for _, m := range g.Machines() {
-		run(t, m, skipAptHooks)
+		run(t, m, machines.SkipAptHooks)
 		run(t, m, coalesceTimers)
 		if m.Release != machines.BookwormXen {
-			run(t, m, avoidFirstCPU)
+			run(t, m, machines.AvoidFirstCPU)
 		}
 	}
 	prepare(g)

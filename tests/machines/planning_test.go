@@ -20,7 +20,7 @@ func TestKVMOnDebian(t *testing.T) {
 	startGuest(t, first, "batch")
 	waitReady(t, first, second)
 	checkMovesBeforeJob(t, first)
-	run(t, second, "grep -x 'Cpus_allowed_list:.1' /proc/$(cat /run/libvirt/qemu/batch.pid)/status") // avoidFirstCPU is in effect
+	run(t, second, "grep -x 'Cpus_allowed_list:.1' /proc/$(cat /run/libvirt/qemu/batch.pid)/status") // machines.AvoidFirstCPU is in effect
 	checkRunsOnce(t, "batch", second, first)
 	checkJournals(t, g.Machines()...)
 }

@@ -122,6 +122,8 @@ const xenGuest = `<domain type='xen'>
 // describeGuest returns libvirt's definition of a guest.
 func (r Release) describeGuest(g Guest) string {
 	params := wire.Params{Demand: g.Demand, Rate: guestRate, Interval: g.Interval, HasTwoDisks: g.HasTwoDisks}
+	params.Address = g.LoadAddress
+	params.TakesLoads = g.LoadAddress != ""
 	if r.hasXen() {
 		return fmt.Sprintf(xenGuest, g.Name, g.MemoryMiB, images, params)
 	}

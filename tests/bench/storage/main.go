@@ -36,7 +36,7 @@ type part struct {
 	measure func(context.Context, options) ([]sample, error)
 }
 
-var parts = []part{stallPart, outagePart, calmPart, floodPart, uplinkPart, shutdownPart, cancelPart, destinationPart}
+var parts = []part{stallPart, outagePart, nfsPart, calmPart, floodPart, uplinkPart, shutdownPart, cancelPart, destinationPart}
 
 func main() {
 	var o options

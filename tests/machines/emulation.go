@@ -1,0 +1,10 @@
+package machines
+
+// AvoidFirstCPU runs libvirt's KVM guests on the second CPU. Whenever any emulated CPU restores its FPU state, QEMU
+// rewrites a word of the first CPU without a lock (cpu_clear_ignne). That word also says whether the CPU runs a nested
+// guest, so a guest there can hang or reset the machine. Installing the package makes systemd read the file.
+const AvoidFirstCPU = `mkdir -p /etc/systemd/system/machine-.scope.d &&
+	printf '[Scope]\nAllowedCPUs=1\n' > /etc/systemd/system/machine-.scope.d/cpus.conf`
+
+// SkipAptHooks keeps apt from indexing the manual pages and starting debconf at each installation. Both are slow on an emulated CPU.
+const SkipAptHooks = "rm -f /var/lib/man-db/auto-update /etc/apt/apt.conf.d/70debconf"
