@@ -7,9 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"libvirt.org/go/libvirt"
-	"libvirt.org/go/libvirtxml"
-
 	"headroom/agent/internal/support/ceph"
 	"headroom/agent/platform"
 )
@@ -54,10 +51,7 @@ func (d *Libvirt) measureNetworkPools(ctx context.Context, domains map[string]Do
 
 // readRBDSpace returns the space of a disk's pool. It asks a cluster only if readings lacks it.
 func (d *Libvirt) readRBDSpace(ctx context.Context, id, target string, readings map[rbdLogin]cephReading) (ceph.PoolSpace, error) {
-	disks, err := callOnDomain(ctx, d, d.storagePool, id, "find the RBD pools of", readLiveRBDDisks)
-	if err != nil {
-		return ceph.PoolSpace{}, classifyStorageError(err)
-	}
+	disks := d.definitions.findTuning(id).rbdDisks
 	i := slices.IndexFunc(disks, func(disk rbdDisk) bool { return disk.target == target })
 	if i < 0 {
 		return ceph.PoolSpace{}, errSpaceNotReported
@@ -72,16 +66,6 @@ func (d *Libvirt) readRBDSpace(ctx context.Context, id, target string, readings 
 		return ceph.PoolSpace{}, errSpaceNotReported
 	}
 	return space, reading.err
-}
-
-func readLiveRBDDisks(dom *libvirt.Domain) ([]rbdDisk, error) {
-	text, err := dom.GetXMLDesc(0)
-	if err != nil {
-		return nil, err
-	}
-	var x libvirtxml.Domain
-	err = x.Unmarshal(text)
-	return listRBDDisks(&x), err
 }
 
 func (d *Libvirt) readCephSpace(ctx context.Context, login rbdLogin) (map[string]ceph.PoolSpace, error) {

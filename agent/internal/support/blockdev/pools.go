@@ -13,8 +13,6 @@ import (
 type FileSystem struct {
 	// Key is the same for all its directories until the next boot.
 	Key string
-	// IsLocal means that access to the directory waits for no server.
-	IsLocal bool
 	// IsWritable disregards the read-only mounts of the agent's sandbox.
 	IsWritable bool
 }
@@ -31,7 +29,6 @@ func (l *Locator) FindFileSystem(dir string) FileSystem {
 	}
 	return FileSystem{
 		Key:        fmt.Sprintf("%d:%d", mount.Major, mount.Minor),
-		IsLocal:    l.isSafeToAccess(resolved),
 		IsWritable: !slices.Contains(strings.Split(mount.VFSOptions, ","), "ro"),
 	}
 }
