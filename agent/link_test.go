@@ -102,6 +102,7 @@ func TestUplinksAreFoundOnceAVMRuns(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, _ *fakeManager, _ string) {
 		searches, running := 0, f.hosts[0].agent
 		a := &Agent{opts: running.opts, driver: running.driver, storage: running.storage, inventories: make(chan inventory, 1)}
+		a.sharedStorage = running.sharedStorage
 		a.opts.findUplinks = func() (host.Uplinks, error) {
 			if searches++; searches < 3 {
 				return host.Uplinks{}, host.ErrUplinksUnclear
