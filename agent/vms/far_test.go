@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"time"
+	_ "time/tzdata" // a minimal system has no time zones
 
 	"headroom/agent/history"
 	"headroom/agent/platform"

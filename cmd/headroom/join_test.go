@@ -22,6 +22,7 @@ import (
 	"headroom/mesh"
 	"headroom/tests/certs"
 	"headroom/tests/ports"
+	"headroom/tests/require"
 )
 
 // joiningHost has the configuration of an agent. Instead of the agent, a server says how
@@ -34,6 +35,9 @@ type joiningHost struct {
 
 func newJoiningHost(t *testing.T) *joiningHost {
 	t.Helper()
+	defaults := config.Default()
+	id, err := defaults.ReadHostID() // a container may have none
+	require.Available(t, require.Programs, err)
 	dir := t.TempDir()
 	h := &joiningHost{file: filepath.Join(dir, "headroom.toml"), socket: filepath.Join(dir, "socket")}
 	text := "# mine\n[agent]\ndata_dir = \"DIR\"\n[mesh]\nname = \"hv1\"\n# secrets\nkey_file = \"DIR/gossip.key\"\n" +
@@ -46,8 +50,6 @@ func newJoiningHost(t *testing.T) *joiningHost {
 		t.Fatal(err)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		defaults := config.Default()
-		id, _ := defaults.ReadHostID() // join reports the error
 		fmt.Fprintf(w, `{"host_id": %q, "host_name": "hv1", "ready": true, "mesh": {"alive": 1, "members": 1}}`, id)
 	})}
 	go server.Serve(l)

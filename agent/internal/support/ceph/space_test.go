@@ -27,7 +27,8 @@ func TestPoolSpace(t *testing.T) {
 }
 
 func FuzzParseSpace(f *testing.F) {
-	f.Add(formatSpaceReplies("18446744073709551615", `"quota_max_objects":18446744073709551615`))
+	df, dump := formatSpaceReplies("18446744073709551615", `"quota_max_objects":18446744073709551615`)
+	f.Add(df, dump)
 	f.Fuzz(func(t *testing.T, df, dump []byte) {
 		spaces, _ := parseSpace(df, dump)
 		for _, space := range spaces {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	_ "time/tzdata" // a minimal system has no time zones
 
 	"headroom/cmd/headroom/internal/clitest"
 )

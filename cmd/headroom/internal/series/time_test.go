@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "time/tzdata" // a minimal system has no time zones
 )
 
 // localRow is a sample whose value is its Unix time, so that the value shows which timestamp is right.
