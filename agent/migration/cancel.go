@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"headroom/agent/hypervisor"
 	"headroom/planner/negotiate"
 )
 
@@ -63,8 +64,23 @@ func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Rout
 	}
 	if route.CloseControl != nil {
 		time.AfterFunc(closeControlAfter, route.CloseControl)
+		if m.maySwitchOver(ctx, vm) {
+			return
+		}
 	}
 	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
 		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
 	}
+}
+
+// maySwitchOver reports whether a VM is paused for its switchover, or its QEMU does not answer. libvirt's abort would
+// then arrive just as QEMU enters the state pre-switchover, which can leave the job open and the VM paused for ever.
+func (m *Manager) maySwitchOver(ctx context.Context, vm negotiate.VMID) bool {
+	ctx, cancel := context.WithTimeout(ctx, closeDataAfter)
+	defer cancel()
+	if _, err := m.opts.Hypervisor.Progress(ctx, string(vm)); err != nil {
+		return true
+	}
+	dom, _, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
+	return err != nil || dom.State == hypervisor.Paused && dom.Reason == hypervisor.ReasonMigration
 }

@@ -17,6 +17,14 @@ type hangingDriver struct {
 	*simulated.Driver
 	released    chan struct{}
 	progressErr error
+	t           *testing.T
+}
+
+func (d hangingDriver) AbortJob(context.Context, string) error {
+	if d.progressErr != nil {
+		d.t.Error("an abort is queued behind a QEMU that hangs")
+	}
+	return nil
 }
 
 func (d hangingDriver) Migrate(context.Context, hypervisor.MigrateRequest) (hypervisor.MigrateResult, error) {
@@ -35,11 +43,12 @@ func (d hangingDriver) Progress(ctx context.Context, id string) (hypervisor.JobP
 
 // startHanging starts a migration that hangs. One that waits for its destination ends with the control connection.
 func (b *cluster) startHanging(cause waitCause) (release func()) {
-	driver := hangingDriver{Driver: b.drivers["a"], released: make(chan struct{})}
+	driver := hangingDriver{Driver: b.drivers["a"], released: make(chan struct{}), t: b.t}
 	release = sync.OnceFunc(func() { close(driver.released) })
 	if cause == waitsForDestination {
 		b.closeControl = release
 	} else {
+		b.closeControl = func() {}
 		driver.progressErr = hypervisor.ErrTimeout
 	}
 	b.kill("a")
