@@ -118,7 +118,7 @@ func (l *loop) applyInventory(inv inventory) {
 		l.vms.SetDomains(inv.domains, inv.memory)
 	}
 	l.vms.SetStoragePools(listLocations(inv.pools))
-	l.vms.SetSharedStorages(l.a.listSharedStates())
+	l.vms.SetSharedStorages(l.a.updateSharedStates(inv.pools))
 	l.vms.UpdateResources(l.a.config().Planner, inv.uplinks, inv.disks)
 	l.observeMemory()
 }

@@ -6,6 +6,8 @@ import (
 
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/resource"
+	"headroom/agent/internal/sharedstorage"
+	"headroom/agent/internal/storagespace"
 	"headroom/agent/internal/thishost/view"
 	"headroom/planner/room"
 )
@@ -13,24 +15,22 @@ import (
 // minWitnessIOPS is the least I/O by which a host can tell that a storage serves it as usual.
 const minWitnessIOPS = 1
 
-// listSharedStates returns the state of the VMs' shared storages for the resource model.
-func (a *Agent) listSharedStates() map[string]resource.SharedState {
+// updateSharedStates returns the state of the VMs' shared storages for the resource model.
+func (a *Agent) updateSharedStates(pools []storagespace.Pool) map[string]resource.SharedState {
+	ceph := a.shutdown.DescribeCeph()
+	reports := sharedstorage.Reports{IsFull: map[string]bool{}, IsCephBlocked: ceph != nil && (ceph.BlocksIO || ceph.IsUnreachable)}
+	for i := range pools {
+		if pool := &pools[i]; pool.IsShared && pool.Data.IsFull {
+			reports.IsFull[pool.Name] = true
+		}
+	}
+	a.sharedStorage.SetReports(reports)
 	states := a.sharedStorage.ListStates()
 	for name, state := range states {
 		state.ClusterLoad = a.health.FindStorageLoad(name)
 		states[name] = state
 	}
 	return states
-}
-
-func (a *Agent) noteFullStorages() {
-	isFull := map[string]bool{}
-	for _, pool := range a.describeStorage() {
-		if pool.IsShared && pool.Data.IsFull {
-			isFull[pool.Name] = true
-		}
-	}
-	a.sharedStorage.SetFull(isFull)
 }
 
 func (a *Agent) describeSharedStorages(now *view.View) (all []health.StorageFacts) {

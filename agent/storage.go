@@ -41,7 +41,6 @@ func (a *Agent) watchStorage(ctx context.Context) {
 		}
 		wasFailing = err != nil
 		a.storage.Observe(time.Now(), pools)
-		a.noteFullStorages()
 	}
 }
 

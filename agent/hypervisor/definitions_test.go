@@ -124,7 +124,7 @@ func TestUnmovableDefinitions(t *testing.T) {
 		{devices: "<smartcard mode='host'/>"}:                                                                   "smart card",
 		{devices: "<serial type='null' qemu:type='tcp'/>"}:                                                      "name space",
 		{devices: "<serial type='tcp'><source mode='bind' host='::' service='1'/></serial>"}:                    "libvirt.migrate_uri",
-		formatRBDDisk("<config file='/etc/ceph/ceph.conf'/>"):                                                         "libvirt.shared_paths",
+		formatRBDDisk("<config file='/etc/ceph/ceph.conf'/>"):                                                   "libvirt.shared_paths",
 	} {
 		for _, live := range []vmParts{parts, {}} {
 			d, err := judgeBoth(live.String(), parts.String())

@@ -27,7 +27,7 @@ func TestAllAnswersNameTheFlooderOfAnotherHost(t *testing.T) {
 		if len(health.Problems) != 1 {
 			s.T.Fatalf("health: %+v", health.Problems)
 		}
-		victims, consumers, _ := strings.Cut(health.Problems[0].Text, "largest consumers: ")
+		victims, consumers, _ := strings.Cut(health.Problems[0].Text, "largest consumers of I/O: ")
 		if !strings.Contains(victims, "db1 on hv1") || strings.Contains(victims, "batch") || !strings.HasPrefix(consumers, "batch1 on hv2") {
 			s.T.Errorf("health: %s", health.Problems[0].Text)
 		}

@@ -163,7 +163,7 @@ func (s *sharedStorage) findProblem() (p Problem, exists bool) {
 		p.Text += symptom + listSorted(hung) + s.describeServedHosts() + s.describeBlockedVMs()
 	case len(slow) > 0 && s.VictimCount > 0:
 		p.Code = StorageSlow
-		p.Text += " is slow for " + listSorted(slow) + s.describeServedHosts() + "; time lost: " + s.listVictims(true) + s.describeConsumers()
+		p.Text += " is slow for " + listSorted(slow) + s.describeServedHosts() + "; time lost: " + s.listVictims(true) + s.describeConsumers(true)
 	default:
 		return Problem{}, false
 	}
@@ -182,13 +182,13 @@ func (s *sharedStorage) describeBlockedVMs() string {
 	if len(s.Victims) == 0 {
 		return ""
 	}
-	return "; affected VMs: " + s.listVictims(false)
+	return "; affected VMs: " + s.listVictims(false) + s.describeConsumers(false)
 }
 
 func (s *sharedStorage) listVictims(withLoss bool) string {
 	var parts []string
 	for _, vm := range s.Victims {
-		text := cleanName(vm.Name) + " on " + vm.host
+		text := vm.formatName()
 		if withLoss {
 			text += fmt.Sprintf(" (%.0f %%)", 100*min(1, vm.Loss))
 		}
@@ -200,17 +200,28 @@ func (s *sharedStorage) listVictims(withLoss bool) string {
 	return strings.Join(parts, ", ")
 }
 
-func (s *sharedStorage) describeConsumers() string {
+// describeConsumers gives no rates during an outage: the averages then fade, and only keep their order.
+func (s *sharedStorage) describeConsumers(withRates bool) string {
 	var parts []string
 	for _, vm := range s.Consumers {
-		use := fmt.Sprintf("%.0f IOPS", vm.IOPS)
-		if megabytes := vm.BytesPerSecond / 1e6; megabytes >= 1 {
-			use += fmt.Sprintf(", %.0f MB/s", megabytes)
+		text := vm.formatName()
+		if withRates {
+			text += " (" + vm.formatRates() + ")"
 		}
-		parts = append(parts, fmt.Sprintf("%s on %s (%s)", cleanName(vm.Name), vm.host, use))
+		parts = append(parts, text)
 	}
 	if len(parts) == 0 {
 		return ""
 	}
-	return "; largest consumers: " + strings.Join(parts, ", ")
+	return "; largest consumers of I/O: " + strings.Join(parts, ", ")
+}
+
+func (vm StorageVM) formatName() string { return cleanName(vm.Name) + " on " + vm.host }
+
+func (vm StorageVM) formatRates() string {
+	text := fmt.Sprintf("%.0f IOPS", vm.IOPS)
+	if megabytes := vm.BytesPerSecond / 1e6; megabytes >= 1 {
+		text += fmt.Sprintf(", %.0f MB/s", megabytes)
+	}
+	return text
 }

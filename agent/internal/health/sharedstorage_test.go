@@ -19,10 +19,11 @@ func TestSharedStorageIsOneProblem(t *testing.T) {
 		want  string
 	}{
 		{[]StorageFacts{withDB(StorageIsSlow), flooding}, "shared_storage_slow: shared storage nas is slow for h0, h1; " +
-			"time lost: db on h0 (93 %); largest consumers: batch on h1 (200 IOPS, 3 MB/s)"},
-		{[]StorageFacts{withDB(StorageIsHung), flooding}, "storage_hung: shared storage nas does not answer h0; affected VMs: db on h0"},
+			"time lost: db on h0 (93 %); largest consumers of I/O: batch on h1 (200 IOPS, 3 MB/s)"},
+		{[]StorageFacts{withDB(StorageIsHung), flooding}, "storage_hung: shared storage nas does not answer h0; " +
+			"affected VMs: db on h0; largest consumers of I/O: batch on h1"},
 		{[]StorageFacts{withDB(StorageIsHung), {State: StorageIsNormal}}, "storage_hung: shared storage nas does not answer h0, " +
-			"but serves h1 as usual, so check the network path; affected VMs: db on h0"},
+			"but serves h1 as usual, so check the network path; affected VMs: db on h0; largest consumers of I/O: db on h0"},
 		{[]StorageFacts{{}, flooding}, ""},
 	} {
 		got := ""

@@ -37,6 +37,11 @@ type disk struct {
 	completedAt, wroteAt, steadySince time.Time
 }
 
+// wasSteadyUntil reports whether a running VM has used the disk steadily, until shortly before a time or longer.
+func (d *disk) wasSteadyUntil(at time.Time) bool {
+	return d.isRunning && d.completedAt.Sub(d.steadySince) >= steadyTime && at.Sub(d.completedAt) <= activeTime
+}
+
 // storage is the evidence about one shared storage. Its methods read no clock.
 type storage struct {
 	disks map[diskKey]*disk
@@ -45,7 +50,8 @@ type storage struct {
 	lastResult                probeResult
 	// firstTarget advances when the credentials of a disk do not work.
 	firstTarget int
-	fullSince   time.Time
+	// fullSince and cephBlockedSince are from Reports.
+	fullSince, cephBlockedSince time.Time
 }
 
 func (s *storage) noteCounters(now time.Time, vm string, next *platform.DiskStats) {
@@ -125,10 +131,17 @@ func (s *storage) canBeProbed() bool {
 func (s *storage) haveSteadyVMsStopped() bool {
 	last := s.findLastCompletion()
 	witnesses := s.listVMs(func(d *disk) bool {
-		wasSteady := d.completedAt.Sub(d.steadySince) >= steadyTime && last.Sub(d.completedAt) <= activeTime
-		return d.isRunning && wasSteady && d.readAt.Sub(last) >= inferenceTime
+		return d.wasSteadyUntil(last) && d.readAt.Sub(last) >= inferenceTime
 	})
 	return len(witnesses) >= minWitnesses
+}
+
+// isBlockedByCeph needs only one VM that has stopped, since Ceph itself is the other witness.
+func (s *storage) isBlockedByCeph() bool {
+	hasStopped := func(d *disk) bool {
+		return d.counters.Protocol == platform.ProtocolCeph && d.wasSteadyUntil(s.cephBlockedSince) && d.readAt.Sub(d.completedAt) > maxSteadyGap
+	}
+	return !s.cephBlockedSince.IsZero() && len(s.listVMs(hasStopped)) > 0
 }
 
 func (s *storage) describeState(now time.Time) resource.SharedState {
@@ -143,6 +156,10 @@ func (s *storage) describeState(now time.Time) resource.SharedState {
 	case !s.canBeProbed() && s.haveSteadyVMsStopped():
 		state.Outage = resource.Hung
 		state.Since = s.findLastCompletion()
+		state.IsInferred = true
+	case !s.canBeProbed() && s.isBlockedByCeph():
+		state.Outage = resource.Hung
+		state.Since = s.cephBlockedSince
 		state.IsInferred = true
 	default:
 		return state

@@ -5,6 +5,7 @@
 package sharedstorage
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -110,17 +111,30 @@ func (w *Watcher) beginProbe(name string, s *storage) (targets []target, isUsed 
 	return s.beginProbe(time.Now()), true
 }
 
-// SetFull names the storages that have no space left.
-func (w *Watcher) SetFull(isFull map[string]bool) {
+// Reports is what the storages say about themselves.
+type Reports struct {
+	// IsFull has the names of those without space.
+	IsFull map[string]bool
+	// IsCephBlocked is true if a Ceph cluster has unavailable data, or has stopped answering. It need not be that of the VMs.
+	IsCephBlocked bool
+}
+
+// SetReports replaces the earlier ones.
+func (w *Watcher) SetReports(reports Reports) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, s := range w.storages {
-		if !isFull[name] {
-			s.fullSince = time.Time{}
-		} else if s.fullSince.IsZero() {
-			s.fullSince = time.Now()
-		}
+		s.fullSince = trackSince(s.fullSince, reports.IsFull[name])
+		s.cephBlockedSince = trackSince(s.cephBlockedSince, reports.IsCephBlocked)
 	}
+}
+
+// trackSince returns since when a condition has held; zero if it does not.
+func trackSince(since time.Time, holds bool) time.Time {
+	if !holds {
+		return time.Time{}
+	}
+	return cmp.Or(since, time.Now())
 }
 
 // ListStates returns the state of each storage that a VM uses, by its name.

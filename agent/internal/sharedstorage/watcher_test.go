@@ -57,7 +57,8 @@ func (r *rig) play(length time.Duration, result probeResult, writers ...string) 
 			}
 			domains = append(domains, platform.Domain{ID: vm, State: r.state})
 			if r.hasCounters {
-				counters[vm] = []platform.DiskStats{{Target: "vda", SharedStorage: "nas", Requests: r.requests[vm], Writes: r.requests[vm]}}
+				counters[vm] = []platform.DiskStats{{Target: "vda", SharedStorage: "nas", Protocol: platform.ProtocolCeph,
+					Requests: r.requests[vm], Writes: r.requests[vm]}}
 			}
 		}
 		r.Observe(r.t.Context(), domains, counters)
@@ -109,6 +110,7 @@ func TestOnlyOneProbeIsOutstanding(t *testing.T) {
 
 func TestSilenceIsJudgedByItsEvidence(t *testing.T) {
 	all := []string{"a", "b", "c"}
+	blockCeph := func(r *rig) { r.SetReports(Reports{IsCephBlocked: true}) }
 	for name, c := range map[string]struct {
 		result        probeResult
 		before, after []string
@@ -120,6 +122,8 @@ func TestSilenceIsJudgedByItsEvidence(t *testing.T) {
 		"no probe, all VMs stop":    {result: unprobed, before: all, want: true},
 		"no probe, too few VMs":     {result: unprobed, before: all[:2]},
 		"no probe, one VM goes on":  {result: unprobed, before: all, after: all[:1]},
+		"Ceph blocks one VM":        {result: unprobed, before: all, after: all[:2], change: blockCeph, want: true},
+		"Ceph blocks another pool":  {result: unprobed, before: all, after: all, change: blockCeph},
 		"no probe, VMs are paused":  {result: unprobed, before: all, change: func(r *rig) { r.state = platform.Paused }},
 		"no probe, and no counters": {result: unprobed, before: all, change: func(r *rig) { r.hasCounters = false }},
 	} {
@@ -149,7 +153,7 @@ func TestShortStallIsNoOutage(t *testing.T) {
 func TestFullStorageStallsItsWriters(t *testing.T) {
 	runRig(t, func(r *rig) {
 		r.play(time.Minute, answered, "a")
-		r.SetFull(map[string]bool{"nas": true})
+		r.SetReports(Reports{IsFull: map[string]bool{"nas": true}})
 		if state, _ := r.play(time.Minute, answered); state.Outage != resource.NoSpace || !slices.Equal(state.Stalled, []string{"a"}) {
 			r.t.Errorf("%+v", state)
 		}

@@ -14,7 +14,8 @@ import (
 
 var calmPart = part{
 	name: "calm", title: "Healthy storage",
-	method: "On BlueStore, one guest is idle, one has bursts of 40 writes a second with silence between them, one is paused, and one changes from reads to writes. " +
+	method: "On BlueStore, one guest is idle, one has bursts of 40 writes a second with silence between them, " +
+		"one is paused, and one changes from reads to writes. " +
 		"In each run, all are silent for a minute, and the writes then last for longer than a slow storage takes to be reported. " +
 		"Each different problem about storage or disks counts.",
 	measure: func(ctx context.Context, o options) ([]sample, error) {

@@ -67,7 +67,7 @@ func playFlood(ctx context.Context, s *cephsite.Site, flooder lab.VM) ([]sample,
 		return nil, err
 	}
 	fmt.Printf("%s\n%s\n", problem.Text, explained)
-	victims, consumers, _ := strings.Cut(problem.Text, "largest consumers: ")
+	victims, consumers, _ := strings.Cut(problem.Text, "largest consumers of I/O: ")
 	verdict, _, _ := strings.Cut(strings.Join(strings.Fields(explained), " "), " From ")
 	name := flooder.Name + " on h1"
 	percent := map[bool]float64{true: 100}

@@ -23,7 +23,8 @@ const (
 
 var uplinkPart = part{
 	name: "uplink", title: "Storage traffic fills an uplink",
-	method: "Two hosts reach Ceph through uplinks of 1 Mbit/s; migrations use another link. web writes 5 blocks a second, and db beside it suddenly tries 40. " +
+	method: "Two hosts reach Ceph through uplinks of 1 Mbit/s; migrations use another link. " +
+		"web writes 5 blocks a second, and db beside it suddenly tries 40. " +
 		"web's mean latency covers the four minutes from then on, including the time before and during a migration. " +
 		"Each run has two new sites side by side, in the modes advise and auto.",
 	measure: measureUplinks,

@@ -74,6 +74,11 @@ func (s *Status) ListFaults() (faults []string) {
 	return faults
 }
 
+// BlocksIO reports whether some data cannot be read or written.
+func (s *Status) BlocksIO() bool {
+	return s.countInactive() > 0 || s.OSDs.All > 0 && s.OSDs.Up == 0
+}
+
 func (s *Status) countInactive() int {
 	return s.countGroups(func(states []string) bool {
 		return !slices.Contains(states, "active") || slices.Contains(states, "stale")
@@ -102,6 +107,8 @@ type Health struct {
 	FSID string `json:"fsid"`
 	// Faults are those of Status.ListFaults.
 	Faults string `json:"faults,omitempty"`
+	// BlocksIO is that of Status.
+	BlocksIO bool `json:"blocks_io,omitempty"`
 	// IsUnreachable is true if the monitors have stopped answering this host.
 	IsUnreachable bool `json:"unreachable,omitempty"`
 }

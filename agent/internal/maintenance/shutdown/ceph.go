@@ -110,7 +110,7 @@ func (j *Judge) refreshCephStatus(ctx context.Context) error {
 	status, err := askFirst(j.opts.CephSources, func(source cephstate.Source) (cephstate.Status, error) { return source.ReadStatus(ctx) })
 	switch last := j.ceph.Load(); {
 	case err == nil:
-		j.ceph.Store(&cephstate.Health{FSID: status.FSID, Faults: joinFaults(status.ListFaults())})
+		j.ceph.Store(&cephstate.Health{FSID: status.FSID, Faults: joinFaults(status.ListFaults()), BlocksIO: status.BlocksIO()})
 	case last != nil && errors.Is(err, cephstate.ErrNoAnswer):
 		j.ceph.Store(&cephstate.Health{FSID: last.FSID, IsUnreachable: true})
 	default:
