@@ -12,12 +12,13 @@ func TestPoolSpace(t *testing.T) {
 		available, limits string
 		want              PoolSpace
 	}{
-		"no quota":              {"600", `"flags_names":"hashpspool,nearfull"`, PoolSpace{Capacity: 1000, Used: 400}},
-		"quota of bytes":        {"600", `"quota_max_bytes":500`, PoolSpace{Capacity: 500, Used: 400, IsQuota: true}},
-		"quota of objects":      {"600", `"quota_max_objects":8`, PoolSpace{Capacity: 800, Used: 400, IsQuota: true}},
-		"quota beyond the OSDs": {"600", `"quota_max_bytes":5000`, PoolSpace{Capacity: 1000, Used: 400}},
-		"full OSD":              {"0", `"flags_names":"hashpspool,full"`, PoolSpace{Capacity: 400, Used: 400, IsFull: true}},
-		"all OSDs are down":     {"0", `"flags_names":"hashpspool"`, PoolSpace{}},
+		"no quota":                {"600", `"flags_names":"hashpspool,nearfull"`, PoolSpace{Capacity: 1000, Used: 400}},
+		"quota of bytes":          {"600", `"quota_max_bytes":500`, PoolSpace{Capacity: 500, Used: 400, IsQuota: true}},
+		"quota of objects":        {"600", `"quota_max_objects":8`, PoolSpace{Capacity: 800, Used: 400, IsQuota: true}},
+		"quota beyond the OSDs":   {"600", `"quota_max_bytes":5000`, PoolSpace{Capacity: 1000, Used: 400}},
+		"full OSD":                {"0", `"flags_names":"hashpspool,full"`, PoolSpace{Capacity: 400, Used: 400, IsFull: true}},
+		"invalid JSON of Ceph 18": {`600,"percent_used":-nan`, `"read_balance":{"score_acting":inf,"score_stable": inf}`, PoolSpace{Capacity: 1000, Used: 400}},
+		"all OSDs are down":       {"0", `"flags_names":"hashpspool"`, PoolSpace{}},
 	} {
 		got, err := parseSpace(formatSpaceReplies(c.available, c.limits))
 		if got["vms"] != c.want || err != nil {
