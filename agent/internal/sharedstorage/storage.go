@@ -136,9 +136,14 @@ func (s *storage) haveSteadyVMsStopped() bool {
 	return len(witnesses) >= minWitnesses
 }
 
-// isBlockedByCeph needs only one VM that has stopped, since Ceph itself is the other witness.
+// isBlockedByCeph needs only one VM that has stopped, since Ceph itself is the other witness. A probe can miss single
+// placement groups and separate data pools. To outweigh its answer, the VM must have stopped when Ceph did.
 func (s *storage) isBlockedByCeph() bool {
+	isProbed := s.canBeProbed()
 	hasStopped := func(d *disk) bool {
+		if isProbed && d.completedAt.Sub(s.cephBlockedSince) > activeTime {
+			return false
+		}
 		return d.counters.Protocol == platform.ProtocolCeph && d.wasSteadyUntil(s.cephBlockedSince) && d.readAt.Sub(d.completedAt) > maxSteadyGap
 	}
 	return !s.cephBlockedSince.IsZero() && len(s.listVMs(hasStopped)) > 0
@@ -157,7 +162,7 @@ func (s *storage) describeState(now time.Time) resource.SharedState {
 		state.Outage = resource.Hung
 		state.Since = s.findLastCompletion()
 		state.IsInferred = true
-	case !s.canBeProbed() && s.isBlockedByCeph():
+	case s.isBlockedByCeph():
 		state.Outage = resource.Hung
 		state.Since = s.cephBlockedSince
 		state.IsInferred = true

@@ -186,3 +186,17 @@ func TestMissingFileProvesNothing(t *testing.T) {
 		t.Errorf("result %d", got)
 	}
 }
+
+// A probe reaches neither all placement groups of a large pool, nor an image's separate data pool.
+func TestCephReportsAHangThatTheProbeMisses(t *testing.T) {
+	for stopsAfter, want := range map[time.Duration]bool{0: true, time.Hour: false} {
+		runRig(t, func(r *rig) {
+			r.play(10*time.Minute, answered, "a", "b")
+			r.SetReports(Reports{IsCephBlocked: true})
+			r.play(stopsAfter, answered, "a", "b")
+			if state, got := r.play(2*time.Minute, answered, "a"); got != want {
+				r.t.Errorf("b stops after %v: %+v", stopsAfter, state)
+			}
+		})
+	}
+}
