@@ -93,7 +93,7 @@ const (
 func (j *Judge) WatchCeph(ctx context.Context) {
 	for len(j.opts.CephSources) > 0 {
 		pause := watchInterval
-		if err := j.refreshCephStatus(ctx); err != nil {
+		if err := j.refreshCephStatus(ctx); err != nil && !errors.Is(err, cephstate.ErrNoAccess) {
 			pause = failurePause
 		}
 		select {

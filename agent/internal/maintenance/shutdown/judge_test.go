@@ -165,3 +165,27 @@ func TestWatchFollowsCeph(t *testing.T) {
 		t.Errorf("without a key: %+v, %v", judge.DescribeCeph(), err)
 	}
 }
+
+// lateKey is a source whose key is installed at a time.
+type lateKey struct {
+	mockHost
+	installedAt time.Time
+}
+
+func (k *lateKey) ReadStatus(ctx context.Context) (cephstate.Status, error) {
+	if time.Now().Before(k.installedAt) {
+		return cephstate.Status{}, cephstate.ErrNoAccess
+	}
+	return k.mockHost.ReadStatus(ctx)
+}
+
+func TestNewKeyIsUsedWithinAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		judge := New(Options{CephSources: []cephstate.Source{&lateKey{installedAt: time.Now().Add(time.Second)}}})
+		go judge.WatchCeph(t.Context())
+		time.Sleep(time.Minute + time.Second)
+		if judge.DescribeCeph() == nil {
+			t.Error("Ceph has not been asked")
+		}
+	})
+}
