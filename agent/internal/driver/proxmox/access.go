@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -23,6 +24,8 @@ var (
 	attachedVolumeKey = regexp.MustCompile(`^(rootfs|(ide|sata|scsi|virtio|efidisk|tpmstate|mp)\d+)$`)
 	storageOfVolume   = regexp.MustCompile(`(?:^|\b(?:file|volume)=)([A-Za-z][\w.-]*):`)
 )
+
+var errNoStorageStatus = errors.New("pvestatd reports no storage of this node; see systemctl status pvestatd")
 
 var _ managed.StorageChecker = (*Manager)(nil)
 
@@ -54,6 +57,9 @@ func (m *Manager) CheckStorage(ctx context.Context, need *planner.Need, depth sa
 		statuses, err := m.storageStatus.Get(ctx, statusAge, m.readStorageStatus)
 		if err == nil && len(statuses) == 0 {
 			verdict.Add(fmt.Errorf("access to its storage is %w", errStorageHidden))
+		}
+		if len(statuses) > 0 && statuses[0].isUnreported {
+			err = errNoStorageStatus
 		}
 		if err != nil {
 			verdict.Add(fmt.Errorf("access to its storage is %w: %w", safety.ErrUnchecked, err))

@@ -29,6 +29,8 @@ type storage struct {
 	Free     number `json:"avail"` // bytes
 	Used     number `json:"used"`
 	Total    number `json:"total"`
+	// isUnreported means that IsActive says nothing, because pvestatd reports none of the node's storages.
+	isUnreported bool
 
 	// These are only in the configuration.
 	Path        string          `json:"path"`

@@ -36,18 +36,28 @@ const storageAvailable = "available"
 func (m *Manager) readStorageStatus(ctx context.Context) (statuses []storage, _ error) {
 	c, _ := m.cluster.Last()
 	all, err := getFromAPI[[]storageResource](ctx, m, "/cluster/resources?type=storage")
+	all = slices.DeleteFunc(all, func(r storageResource) bool { return string(r.Node) != c.node })
+	isUnreported := hasStoppedReporting(all)
 	for _, r := range all {
 		holdsGuests := slices.ContainsFunc(strings.Split(r.Content, ","), func(kind string) bool { return slices.Contains(guestContent, kind) })
-		if string(r.Node) != c.node || !holdsGuests {
+		if !holdsGuests {
 			continue
 		}
 		status := storage{Name: r.Name, Type: r.Type, IsShared: r.IsShared, Total: r.Total, Used: r.Used, Free: r.Total - r.Used}
+		status.isUnreported = isUnreported
 		if r.Status == storageAvailable {
 			status.IsActive = 1
 		}
 		statuses = append(statuses, status)
 	}
 	return statuses, err
+}
+
+// hasStoppedReporting reports whether even a node's local storages have no status. Any storage that hangs, such as
+// one for backups, can stop pvestatd.
+func hasStoppedReporting(storages []storageResource) bool {
+	hasLocal := slices.ContainsFunc(storages, func(r storageResource) bool { return r.IsShared == 0 })
+	return hasLocal && !slices.ContainsFunc(storages, func(r storageResource) bool { return r.Status == storageAvailable })
 }
 
 // subtractReserved corrects the free space of file systems by their reserved blocks, which pvestatd does not publish.
