@@ -23,6 +23,8 @@ const (
 	minWitnesses  = 3
 	steadyTime    = 5 * time.Minute
 	maxSteadyGap  = 45 * time.Second
+	// cephBlockedTime spans two of Ceph's reports. A single one may show placement groups that peer for a moment.
+	cephBlockedTime = 80 * time.Second
 )
 
 type diskKey struct{ vm, target string }
@@ -138,7 +140,7 @@ func (s *storage) haveSteadyVMsStopped() bool {
 
 // isBlockedByCeph needs only one VM that has stopped, since Ceph itself is the other witness. A probe can miss single
 // placement groups and separate data pools. To outweigh its answer, the VM must have stopped when Ceph did.
-func (s *storage) isBlockedByCeph() bool {
+func (s *storage) isBlockedByCeph(now time.Time) bool {
 	isProbed := s.canBeProbed()
 	hasStopped := func(d *disk) bool {
 		if isProbed && d.completedAt.Sub(s.cephBlockedSince) > activeTime {
@@ -146,7 +148,7 @@ func (s *storage) isBlockedByCeph() bool {
 		}
 		return d.counters.Protocol == platform.ProtocolCeph && d.wasSteadyUntil(s.cephBlockedSince) && d.readAt.Sub(d.completedAt) > maxSteadyGap
 	}
-	return !s.cephBlockedSince.IsZero() && len(s.listVMs(hasStopped)) > 0
+	return !s.cephBlockedSince.IsZero() && now.Sub(s.cephBlockedSince) >= cephBlockedTime && len(s.listVMs(hasStopped)) > 0
 }
 
 func (s *storage) describeState(now time.Time) resource.SharedState {
@@ -162,7 +164,7 @@ func (s *storage) describeState(now time.Time) resource.SharedState {
 		state.Outage = resource.Hung
 		state.Since = s.findLastCompletion()
 		state.IsInferred = true
-	case s.isBlockedByCeph():
+	case s.isBlockedByCeph(now):
 		state.Outage = resource.Hung
 		state.Since = s.cephBlockedSince
 		state.IsInferred = true

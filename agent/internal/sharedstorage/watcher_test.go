@@ -200,3 +200,15 @@ func TestCephReportsAHangThatTheProbeMisses(t *testing.T) {
 		})
 	}
 }
+
+func TestPeeringBesideAQuietVMIsNoOutage(t *testing.T) {
+	for _, result := range []probeResult{answered, unprobed} {
+		runRig(t, func(r *rig) {
+			r.play(10*time.Minute, result, "a", "b")
+			r.SetReports(Reports{IsCephBlocked: true})
+			if state, hadOutage := r.play(65*time.Second, result, "a"); hadOutage {
+				r.t.Errorf("result %d: %+v", result, state)
+			}
+		})
+	}
+}
