@@ -84,6 +84,7 @@ func (a *Agent) runServices(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { a.failover.Run(ctx) })
 	wg.Go(func() { a.drainer.Run(ctx) })
+	a.shutdown.ServePeers()
 	wg.Go(func() { a.shutdown.WatchCeph(ctx) })
 	wg.Go(func() { a.returner.Run(ctx) })
 	wg.Go(func() { a.zones.Run(ctx) })

@@ -9,7 +9,7 @@ import (
 // newShutdownJudge needs the driver. A simulated host serves no storage.
 func (a *Agent) newShutdownJudge() *shutdown.Judge {
 	options := shutdown.Options{
-		View: a.currentView, HostInfo: a.hostInfo, ListLivePeers: a.hosts.ListLivePeers,
+		View: a.currentView, HostInfo: a.hostInfo, ListLivePeers: a.hosts.ListLivePeers, Mesh: a.opts.Mesh, OwnAdmission: a.findAdmission,
 		IdentifyHost: cephstate.IdentifyThisHost, ProbeCeph: cephstate.Probe,
 	}
 	if provider, ok := a.driver.(cephstate.Provider); ok && provider.CephSource() != nil {

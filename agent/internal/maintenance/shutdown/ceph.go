@@ -21,7 +21,7 @@ const (
 // judgeCeph also asks if no process was found, since daemons may run in containers.
 func (j *Judge) judgeCeph(ctx context.Context, hasProcesses bool) api.ShutdownVerdict {
 	found, err := askFirst(j.opts.CephSources, func(source cephstate.Source) (cephstate.Assessment, error) {
-		question := cephstate.Question{Source: source, Self: j.opts.IdentifyHost(), Leaving: j.listLeavingPeers(), Probe: j.opts.ProbeCeph}
+		question := cephstate.Question{Source: source, Self: j.opts.IdentifyHost(), Leaving: j.listLeavingPeers(ctx), Probe: j.opts.ProbeCeph}
 		return question.Assess(ctx)
 	})
 	verdict := api.ShutdownVerdict{CephDaemons: found.Running}
@@ -64,8 +64,8 @@ func joinFaults(faults []string) string {
 }
 
 // listLeavingPeers includes drained hosts, whose operators may have been told that they can reboot.
-func (j *Judge) listLeavingPeers() (leaving []cephstate.Host) {
-	for _, peer := range j.opts.ListLivePeers() {
+func (j *Judge) listLeavingPeers(ctx context.Context) (leaving []cephstate.Host) {
+	for _, peer := range j.askPeers(ctx) {
 		if peer.IsDraining() || peer.Gossip.Tags.IsRebootPending {
 			leaving = append(leaving, cephstate.NewPeer(peer.Name, peer.Gossip.Tags.RPCAddr))
 		}

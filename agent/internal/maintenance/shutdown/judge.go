@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/cephstate"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/cluster/quorum"
 	"headroom/agent/internal/support/servers"
@@ -24,6 +25,8 @@ type Options struct {
 	View          func() view.View
 	HostInfo      func() *platform.HostInfo
 	ListLivePeers func() []hosts.Host
+	Mesh          hostcall.Transport // nil: the host stands alone
+	OwnAdmission  func() (admission api.Admission, reason string)
 	// ListServers is nil for a simulated host.
 	ListServers func() ([]servers.Kind, error)
 	// CephSources are tried in order, until one is set up.
@@ -54,7 +57,7 @@ func New(o Options) *Judge {
 func (j *Judge) JudgeReboot(ctx context.Context, refreshView func() bool) api.ShutdownVerdict {
 	verdict := j.judgeStorage(ctx)
 	isConfirmed := refreshView()
-	obstacles := slices.Concat(j.judgeGuests(isConfirmed), j.judgeQuorum(isConfirmed), verdict.Obstacles)
+	obstacles := slices.Concat(j.judgeGuests(isConfirmed), j.judgeQuorum(ctx, isConfirmed), verdict.Obstacles)
 	verdict.Obstacles = append([]api.ShutdownObstacle{}, obstacles...)
 	return verdict
 }
@@ -76,7 +79,7 @@ func (j *Judge) JudgeLongAbsence() (verdict api.ShutdownVerdict) {
 	}
 	verdict.Obstacles = append(verdict.Obstacles, scan.describeFailure()...)
 	add(api.NeededByPlatform, api.ShutdownDegraded, j.opts.HostInfo().WhyStaysOn)
-	add(api.NeededByQuorum, api.ShutdownDegraded, j.countVotes(quorum.OneFailure).Reason)
+	add(api.NeededByQuorum, api.ShutdownDegraded, j.checkLongAbsence().Reason)
 	return verdict
 }
 
@@ -89,7 +92,7 @@ func (j *Judge) WhyStaysOn() string {
 }
 
 // CountMissingVoters returns how many more hosts must be online for the quorum to survive a failure without this one.
-func (j *Judge) CountMissingVoters() int { return j.countVotes(quorum.OneFailure).MissingHosts }
+func (j *Judge) CountMissingVoters() int { return j.checkLongAbsence().MissingHosts }
 
 // CountSpareVoters returns how many voters, this one among them, may stay offline together; nil: it does not vote.
 func (j *Judge) CountSpareVoters() *int {
@@ -102,19 +105,28 @@ func (j *Judge) CountSpareVoters() *int {
 
 // CheckQuorum returns the quorum's part of JudgeReboot, as of the last inventory.
 func (j *Judge) CheckQuorum(isConfirmed bool) api.QuorumCheck {
+	return j.checkQuorumWith(j.opts.ListLivePeers(), isConfirmed)
+}
+
+func (j *Judge) checkQuorumWith(peers []hosts.Host, isConfirmed bool) api.QuorumCheck {
 	now := j.opts.View()
 	if !isConfirmed && now.SpareVotes != nil {
 		return api.QuorumCheck{Checked: true, Risk: "the platform has not confirmed the votes of its quorum"}
 	}
-	return api.QuorumCheck{Checked: true, Risk: j.countVotes(quorum.NoMargin).Reason, LacksArbiter: now.LacksArbiter}
+	votes := quorum.Check(j.opts.HostInfo().SpareVotes, peers, quorum.NoMargin)
+	return api.QuorumCheck{Checked: true, Risk: votes.Reason, LacksArbiter: now.LacksArbiter}
 }
 
-func (j *Judge) countVotes(margin quorum.Margin) quorum.Verdict {
-	return quorum.Check(j.opts.HostInfo().SpareVotes, j.opts.ListLivePeers(), margin)
+func (j *Judge) checkLongAbsence() quorum.Verdict {
+	return quorum.Check(j.opts.HostInfo().SpareVotes, j.opts.ListLivePeers(), quorum.OneFailure)
 }
 
-func (j *Judge) judgeQuorum(isConfirmed bool) []api.ShutdownObstacle {
-	obstacles := j.CheckQuorum(isConfirmed).AsVerdict().Obstacles
+func (j *Judge) judgeQuorum(ctx context.Context, isConfirmed bool) []api.ShutdownObstacle {
+	var peers []hosts.Host
+	if j.opts.HostInfo().SpareVotes != nil {
+		peers = j.askPeers(ctx)
+	}
+	obstacles := j.checkQuorumWith(peers, isConfirmed).AsVerdict().Obstacles
 	if len(obstacles) > 0 && j.opts.HostInfo().GuestsRunWithoutQuorum {
 		obstacles[0].Risk = api.ShutdownDegraded
 	}
