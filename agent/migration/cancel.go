@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"headroom/agent/hypervisor"
 	"headroom/planner/negotiate"
 )
 
@@ -59,28 +58,50 @@ func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Rout
 		route.Cancel()
 		return
 	}
+	if !m.awaitFlush(ctx, vm, route) {
+		return
+	}
 	if route.CloseData != nil {
 		time.AfterFunc(closeDataAfter, route.CloseData) // does nothing to a closed route
 	}
 	if route.CloseControl != nil {
 		time.AfterFunc(closeControlAfter, route.CloseControl)
-		if m.maySwitchOver(ctx, vm) {
-			return
-		}
 	}
 	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
 		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
 	}
 }
 
-// maySwitchOver reports whether a VM is paused for its switchover, or its QEMU does not answer. libvirt's abort would
-// then arrive just as QEMU enters the state pre-switchover, which can leave the job open and the VM paused for ever.
-func (m *Manager) maySwitchOver(ctx context.Context, vm negotiate.VMID) bool {
-	ctx, cancel := context.WithTimeout(ctx, closeDataAfter)
-	defer cancel()
-	if _, err := m.opts.Hypervisor.Progress(ctx, string(vm)); err != nil {
-		return true
+// awaitFlush waits while QEMU neither answers nor sends, as when the switchover flushes disks on hung storage. It
+// reports whether the migration still runs.
+//
+// Nothing can interrupt that flush. An abort, or a closed connection, would make libvirt queue migrate_cancel. QEMU
+// would handle that just before it enters the state pre-switchover, and could then keep the VM paused for ever.
+func (m *Manager) awaitFlush(ctx context.Context, vm negotiate.VMID, route *Route) (isRunning bool) {
+	for m.isFlushing(ctx, vm, route) {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(progressInterval):
+		}
+		if _, isRunning := m.cancels.Load(vm); !isRunning {
+			return false
+		}
 	}
-	dom, _, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
-	return err != nil || dom.State == hypervisor.Paused && dom.Reason == hypervisor.ReasonMigration
+	return true
+}
+
+func (m *Manager) isFlushing(ctx context.Context, vm negotiate.VMID, route *Route) bool {
+	const answerTime, maxControlBytes = 500 * time.Millisecond, 64 << 10
+	if route.AwaitsDestination == nil || route.HasSentMemory == nil || route.BytesSent == nil || !route.HasSentMemory() {
+		return false
+	}
+	sent := route.BytesSent()
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	if _, err := m.opts.Hypervisor.Progress(ctx, string(vm)); err == nil {
+		return false
+	}
+	<-ctx.Done()
+	return route.BytesSent()-sent < maxControlBytes && !route.AwaitsDestination()
 }

@@ -83,7 +83,7 @@ type cluster struct {
 	routeErr error                              // of the next routes; guarded by mu
 	routes   int                                // open ones; guarded by mu
 
-	closeControl func() // of all routes
+	route Route // the template of all routes
 
 	standby    bool          // all hosts have a definition of the VM
 	noProgress time.Duration // of managers that start from now on
@@ -153,7 +153,10 @@ func (b *cluster) start(h negotiate.HostID) {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.routes++
-			return Route{DestURI: "sim://" + string(e.To), Close: b.closeRoute, CloseControl: b.closeControl}, b.routeErr
+			route := b.route
+			route.DestURI = "sim://" + string(e.To)
+			route.Close = b.closeRoute
+			return route, b.routeErr
 		},
 		Staging: b.drivers[h],
 		MigrateOffline: func(ctx context.Context, e negotiate.StartMigration) (hypervisor.MigrateResult, error) {

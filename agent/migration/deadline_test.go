@@ -46,9 +46,11 @@ func (b *cluster) startHanging(cause waitCause) (release func()) {
 	driver := hangingDriver{Driver: b.drivers["a"], released: make(chan struct{}), t: b.t}
 	release = sync.OnceFunc(func() { close(driver.released) })
 	if cause == waitsForDestination {
-		b.closeControl = release
+		b.route.CloseControl = release
 	} else {
-		b.closeControl = func() {}
+		fail := func() { b.t.Error("a connection is closed, so libvirt queues an abort behind a QEMU that hangs") }
+		b.route = Route{CloseData: fail, CloseControl: fail, BytesSent: func() uint64 { return 1 },
+			HasSentMemory: func() bool { return true }, AwaitsDestination: func() bool { return false }}
 		driver.progressErr = hypervisor.ErrTimeout
 	}
 	b.kill("a")

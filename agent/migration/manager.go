@@ -126,6 +126,8 @@ type Route struct {
 	CloseControl func()
 	// IsPrepared reports whether the destination has begun to take disks or memory, if it is not nil.
 	IsPrepared func() bool
+	// AwaitsDestination reports whether data is on its way. If it is nil, that is assumed.
+	AwaitsDestination func() bool
 	// Close is called when libvirt has returned, if it is not nil. It returns why the route
 	// failed, which libvirt may not know.
 	Close func() error

@@ -53,6 +53,7 @@ type Route struct {
 	sent          atomic.Uint64
 	hasSentMemory atomic.Bool
 	isPrepared    atomic.Bool
+	pendingWrites atomic.Int64
 	pacer         diskPacer
 
 	mu     sync.Mutex
@@ -195,7 +196,9 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 		disk.noteReply()
 	}
 	back := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, noteReply) }
-	forth := func(to io.Writer, from io.Reader) error { return copyBytes(meteredWriter{to, count}, from, func() {}) }
+	forth := func(to io.Writer, from io.Reader) error {
+		return copyBytes(meteredWriter{watchedWriter{to, &r.pendingWrites}, count}, from, func() {})
+	}
 	return relay(conn, stream, forth, back)
 }
 

@@ -3,6 +3,7 @@ package tunnel
 import (
 	"context"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"time"
 )
@@ -93,6 +94,30 @@ func (r *Route) watchDisk(disk *diskActivity) (unwatch func()) {
 		defer r.mu.Unlock()
 		delete(r.disks, disk)
 	}
+}
+
+// watchedWriter counts the writes that have not returned.
+type watchedWriter struct {
+	to      io.Writer
+	pending *atomic.Int64
+}
+
+func (w watchedWriter) Write(b []byte) (int, error) {
+	w.pending.Add(1)
+	defer w.pending.Add(-1)
+	return w.to.Write(b)
+}
+
+// AwaitsDestination reports whether the destination has yet to take some data, or to answer a disk request.
+func (r *Route) AwaitsDestination() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for disk := range r.disks {
+		if disk.unanswered.Load() > 0 {
+			return true
+		}
+	}
+	return r.pendingWrites.Load() > 0
 }
 
 func (r *Route) abort(why error) {

@@ -55,6 +55,11 @@ func (s *Site) TimeCancellation(ctx context.Context, c Cancellation) (time.Durat
 	if err := Await(ctx, cancelPatience, func() error { return s.CheckIdle(ctx) }); err != nil {
 		return 0, err
 	}
+	if c.Phase == Switchover && s.readState(ctx, 0, c.VM) == "" { // it has completed as soon as the storage answered
+		if err := errors.Join(s.awaitState(ctx, 1, c.VM, "running"), s.MigrateVM(ctx, c.VM, 1, 0)); err != nil {
+			return 0, err
+		}
+	}
 	if source, destination := s.readState(ctx, 0, c.VM), s.readState(ctx, 1, c.VM); !strings.HasPrefix(source, "running") || destination != "" {
 		return 0, fmt.Errorf("%s is %q at the source and %q at the destination", c.VM, source, destination)
 	}

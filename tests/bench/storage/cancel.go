@@ -15,7 +15,7 @@ var cancelPart = part{
 	name: "cancel", title: "Cancelling a migration",
 	method: "A Linux guest that writes to Ceph migrates at 100 Mbit/s. An outage begins, and the operator cancels. " +
 		"The time ends when the source has started to migrate a VM without disks, which must arrive while the outage lasts. " +
-		"Afterwards the guest must run on its source alone. In the switchover, it stays paused until the OSDs answer.",
+		"Afterwards the guest must run on one host alone. In the switchover, it stays paused until the OSDs answer, and may then still arrive.",
 	measure: func(ctx context.Context, o options) ([]sample, error) {
 		return o.measureOnSite(ctx, 3, func(s *cephsite.Site) ([]sample, error) { return measureCancellations(ctx, s, o.repeats) })
 	},

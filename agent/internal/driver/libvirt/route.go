@@ -53,7 +53,9 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	out.DestURI, out.DataURI, out.DisksURI, out.Close = r.ControlURI, r.DataURI, r.DisksURI, r.Close
 	out.BytesSent = func() uint64 { return files.Bytes + r.BytesSent() }
 	out.CloseData, out.HasSentMemory = r.CloseData, r.HasSentMemory
-	out.CloseControl, out.IsPrepared = r.CloseControl, r.IsPrepared
+	out.CloseControl = r.CloseControl
+	out.IsPrepared = r.IsPrepared
+	out.AwaitsDestination = r.AwaitsDestination
 	if len(out.Disks) > 0 && d.transfers != nil {
 		out.Explain = func(ctx context.Context) error { return d.transfers.Explain(ctx, e) }
 	}
