@@ -18,8 +18,9 @@ const (
 	updatedHosts figure = "updated_hosts"
 	// controlShutdowns are the unsafe ones that --ignore-storage allows.
 	controlShutdowns figure = "unsafe_shutdowns_with_override"
-	osdHosts                = 3
 )
+
+const osdHosts = 3
 
 var shutdownPart = part{
 	name: "shutdown", title: "Rolling maintenance of OSD hosts",

@@ -95,6 +95,9 @@ func (c *Cluster) writeConfig() error {
 	} else {
 		text += "osd_objectstore = memstore\nmemstore_device_bytes = 1073741824\n"
 	}
+	if len(hosts) == 1 { // without a replica, a placement group whose read lease has expired in a stall stays blocked
+		text += "osd_pool_default_read_lease_ratio = 100\n"
+	}
 	text += c.options.Settings + "\n[client]\nlog_file =\npid_file =\n"
 	return errors.Join(os.MkdirAll(filepath.Join(c.dir, "mgr"), 0o755), os.WriteFile(c.ConfigFile(), []byte(text), 0o644))
 }
