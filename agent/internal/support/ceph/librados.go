@@ -48,6 +48,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 	"unsafe"
@@ -87,6 +88,9 @@ func (c *client) connectTo(access Access) (fsid string, failure *Error) {
 		return "", failure
 	}
 	if failure := checkResult(C.call_connect(c.cluster), "log in as client."+cmp.Or(access.User, "admin")); failure != nil {
+		if failure.Errno == syscall.EOPNOTSUPP { // on port 6789, the answer of a cluster without cephx
+			failure.Errno = syscall.EACCES
+		}
 		// Without a key, the cause may be a keyring that only QEMU can read.
 		lacksKey := access.Key == "" && failure.Errno != syscall.ETIMEDOUT
 		failure.IsLocal = lacksKey || failure.Errno == syscall.ENOENT
@@ -147,19 +151,27 @@ func (c *client) openPool(pool Pool) (unsafe.Pointer, *Error) {
 	return handle, nil
 }
 
-// identifyImage reads the object rbd_id.NAME, which holds the ID after its length.
+// identifyImage reads the object rbd_id.NAME, which holds the ID after its length. An image of format 1 has
+// none, and is known by the prefix of its objects, which is in its header NAME.rbd.
 func (c *client) identifyImage(image Image) (ImageID, *Error) {
-	const lengthBytes = 4
+	const (
+		lengthBytes  = 4
+		prefixOffset = 40
+		prefixBytes  = 24
+	)
 	pool, failure := c.openPool(image.Pool)
 	if failure != nil {
 		return ImageID{}, failure
 	}
 	var id [64]C.char
 	length := C.call_read(pool, C.CString("rbd_id."+image.Name), &id[0], C.size_t(len(id)), lengthBytes)
+	if length == -C.ENOENT {
+		length = C.call_read(pool, C.CString(image.Name+".rbd"), &id[0], prefixBytes, prefixOffset)
+	}
 	if failure := checkResult(length, "read its ID"); failure != nil {
 		return ImageID{}, failure
 	}
-	return ImageID{Pool: int64(C.call_ioctx_get_id(pool)), Image: C.GoStringN(&id[0], length)}, nil
+	return ImageID{Pool: int64(C.call_ioctx_get_id(pool)), Image: strings.TrimRight(C.GoStringN(&id[0], length), "\x00")}, nil
 }
 
 func (c *client) probePool(name Pool, timeout time.Duration) (Probe, *Error) {
