@@ -19,7 +19,7 @@ func (d *Libvirt) ProbeCephPool(ctx context.Context, id, target string, timeout 
 		return false, fmt.Errorf("disk %s is no RBD image: %w", target, errors.ErrUnsupported)
 	}
 	var session *ceph.Session
-	if session, err = d.connectToCeph(ctx, disks[i].login); err != nil {
+	if session, err = d.connectAsRunningVM(ctx, disks[i].login); err != nil {
 		return false, err
 	}
 	defer session.Close()

@@ -14,6 +14,7 @@ import (
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/support/blockdev"
+	"headroom/agent/internal/support/ceph"
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/internal/support/keylock"
 )
@@ -77,6 +78,7 @@ type Libvirt struct {
 	locator                           blockdev.Locator
 	definitions                       definitionCache
 	networkDisks                      *netdisk.Checker
+	cephMonitors                      ceph.KnownMonitors
 	reaches                           reachCache
 	qemuConf                          qemu.ConfCache
 	files                             imagefile.Cache

@@ -71,7 +71,7 @@ func (d *Libvirt) readRBDSpace(ctx context.Context, id, target string, readings 
 func (d *Libvirt) readCephSpace(ctx context.Context, login rbdLogin) (map[string]ceph.PoolSpace, error) {
 	ctx, cancel := context.WithTimeout(ctx, cephSpaceTimeout)
 	defer cancel()
-	session, err := d.connectToCeph(ctx, login)
+	session, err := d.connectAsRunningVM(ctx, login)
 	if err != nil {
 		return nil, err
 	}

@@ -99,6 +99,17 @@ func (d *Libvirt) connectToCeph(ctx context.Context, login rbdLogin) (*ceph.Sess
 	return ceph.Connect(ctx, access)
 }
 
+// connectAsRunningVM also tries the monitors that the cluster has named earlier. A QEMU that starts would not know them.
+func (d *Libvirt) connectAsRunningVM(ctx context.Context, login rbdLogin) (*ceph.Session, error) {
+	defined := login.access.Monitors
+	login.access.Monitors = d.cephMonitors.ExtendList(defined)
+	session, err := d.connectToCeph(ctx, login)
+	if err == nil {
+		d.cephMonitors.LearnList(defined, session.AskMonitor)
+	}
+	return session, err
+}
+
 func (l rbdLogin) readKey(c *libvirt.Connect) (ceph.Key, error) {
 	value, err := l.readSecretValue(c)
 	switch {
@@ -106,6 +117,8 @@ func (l rbdLogin) readKey(c *libvirt.Connect) (ceph.Key, error) {
 		return "", errNoSecretValue
 	case calls.HasCode(err, libvirt.ERR_INVALID_SECRET):
 		return "", fmt.Errorf("%w: libvirt's secret is private", ceph.ErrUnavailable)
+	case calls.HasCode(err, libvirt.ERR_ACCESS_DENIED):
+		return "", fmt.Errorf("%w: libvirt's access control hides the secret", ceph.ErrUnavailable)
 	}
 	return ceph.Key(base64.StdEncoding.EncodeToString(value)), err
 }
@@ -121,8 +134,13 @@ func (l rbdLogin) readSecretValue(c *libvirt.Connect) (value []byte, err error) 
 		return nil, err
 	}
 	defer func() { _ = secret.Free() }() // fails only for a secret that is not one
-	if usage, err := secret.GetUsageType(); err != nil || usage != libvirt.SECRET_USAGE_TYPE_CEPH {
-		return nil, errors.Join(errors.New("libvirt's secret is not of the type ceph"), err)
+	switch usage, err := secret.GetUsageType(); {
+	case err != nil:
+		return nil, err
+	case usage == libvirt.SECRET_USAGE_TYPE_NONE: // libvirt accepts it for a disk, but it may be any secret
+		return nil, fmt.Errorf("%w: libvirt's secret has no <usage type='ceph'>", ceph.ErrUnavailable)
+	case usage != libvirt.SECRET_USAGE_TYPE_CEPH:
+		return nil, errors.New("libvirt's secret is not of the type ceph")
 	}
 	return secret.GetValue(0)
 }

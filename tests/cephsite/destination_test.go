@@ -40,6 +40,16 @@ func TestDestinationProvesItsStorage(t *testing.T) {
 		_, err = s.Ceph.RunScript(ctx, s.Lab.Host(0), `rbd rm "$1/app"; rbd mv "$1/renamed" "$1/app"`, ceph.Pool)
 		must(t, err)
 	})
+	t.Run("secret without a usage", func(t *testing.T) {
+		must(t, s.runShell(ctx, 1, "id="+ceph.SecretUUID+`; key=$(virsh -q secret-get-value $id); virsh secret-undefine $id
+			echo "<secret><uuid>$id</uuid></secret>" | virsh secret-define /dev/stdin; virsh secret-set-value $id "$key"`))
+		defer func() {
+			must(t, s.runShell(ctx, 1, "virsh secret-undefine "+ceph.SecretUUID))
+			must(t, s.Ceph.ConnectHosts(ctx, s.Lab.Host(1)))
+		}()
+		awaitOutput(t, s, "doctor app", "secret has no <usage")
+		awaitOutput(t, s, "doctor app", "1 of 1 hosts")
+	})
 	t.Run("private secret", func(t *testing.T) {
 		must(t, s.runShell(ctx, 1, "virsh secret-dumpxml "+ceph.SecretUUID+` | sed "s/private='no'/private='yes'/" | virsh secret-define /dev/stdin`))
 		defer func() {

@@ -25,7 +25,7 @@ const (
 	maxPeerQueries = 4
 )
 
-var errNoAnswer = errors.New("its storage does not answer: check the storage, and this host's network to it")
+var errNoAnswer = errors.New("its storage does not answer: check the storage, its addresses in the VM's definition, and this host's network to it")
 
 // role is this host's part in a migration. A destination does not trust the names in a Disk.
 type role uint8
