@@ -14,6 +14,9 @@ import (
 // cephSpaceTimeout limits the reading of one cluster's space.
 const cephSpaceTimeout = 10 * time.Second
 
+// maxCephLogins is after how many logins a pool that could not be read stays unknown.
+const maxCephLogins = 4
+
 // cephReading is the space of a cluster's pools by name, or why it is missing.
 type cephReading struct {
 	pools map[string]ceph.PoolSpace
@@ -30,6 +33,9 @@ func (d *Libvirt) measureNetworkPools(ctx context.Context, domains map[string]Do
 				continue
 			}
 			_, name := d.locateDisk(&disk, "")
+			if len(readings) < maxCephLogins { // this VM's login may work where another's has failed
+				out = slices.DeleteFunc(out, func(p platform.StoragePool) bool { return p.Name == name && p.Unknown != "" })
+			}
 			if slices.ContainsFunc(out, func(p platform.StoragePool) bool { return p.Name == name }) {
 				continue
 			}

@@ -76,7 +76,8 @@ func (s *Status) ListFaults() (faults []string) {
 
 // BlocksIO reports whether some data cannot be read or written.
 func (s *Status) BlocksIO() bool {
-	return s.countInactive() > 0 || s.OSDs.All > 0 && s.OSDs.Up == 0
+	_, hasFullPool := s.Health.Checks["POOL_FULL"] // it may be the separate data pool of an image
+	return hasFullPool || s.countInactive() > 0 || s.OSDs.All > 0 && s.OSDs.Up == 0
 }
 
 func (s *Status) countInactive() int {
