@@ -32,8 +32,12 @@ func describeStorageIncident(vm, when string, i *api.Incident) (verdict, evidenc
 	case api.IncidentOwnLoad:
 		return fmt.Sprintf("%s saturated %s itself: %s.", vm, storage, describeCulprits(i)), evidence + " No migration helps."
 	}
-	return fmt.Sprintf("%s waited for its disks on %s.", vm, storage),
-		evidence + " No VM stands out from its usual load. Look for recovery, scrubs or backups on the storage, and check its network."
+	if len(i.Consumers) > 0 && i.Consumers[0].Usual == nil {
+		evidence += " The largest consumer was " + nameNeighbour(i.Consumers[0]) + ", whose usual load is not known."
+	} else {
+		evidence += " No VM stands out from its usual load. Look for recovery, scrubs or backups on the storage, and check its network."
+	}
+	return fmt.Sprintf("%s waited for its disks on %s.", vm, storage), evidence
 }
 
 func (r *Report) addSlowStorages(storages []api.SlowStorage) {
