@@ -51,3 +51,12 @@ func surveyStorage(pools []api.StoragePool, hosts ...StorageFacts) []Problem {
 	}
 	return slices.DeleteFunc(survey.findStorageProblems(), func(p Problem) bool { return p.IsResolved })
 }
+
+func TestReleasedSilenceOfOneHostCoversSlowStorage(t *testing.T) {
+	silences := []api.Silence{{Code: string(StorageSlow), Host: "h0", Subject: "nas"}}
+	for subject, want := range map[string]bool{"nas": true, "san": false} {
+		if got := findSilence(silences, Problem{Code: StorageSlow, Subject: subject}.renderForAPI()) != nil; got != want {
+			t.Errorf("%s is silenced: %v", subject, got)
+		}
+	}
+}

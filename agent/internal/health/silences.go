@@ -96,7 +96,11 @@ func (m *Monitor) listSilences() []api.Silence {
 // findSilence returns the first silence that covers a problem, or nil.
 func findSilence(silences []api.Silence, p api.HealthProblem) *api.Silence {
 	for _, s := range silences {
-		if s.Covers(p) {
+		scope := s
+		if Code(p.Code) == StorageSlow && p.Host == "" { // earlier releases had one for each host
+			scope.Host = ""
+		}
+		if scope.Covers(p) {
 			return &s
 		}
 	}
