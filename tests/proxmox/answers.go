@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -41,81 +40,54 @@ func (c *Cluster) listVisible() []*guest {
 	if !slices.Contains(c.rights, "VM.Audit") {
 		return nil
 	}
-	return slices.Collect(maps.Values(c.guests))
+	return c.listAll()
 }
 
+// listAll returns the VMs and containers by vmid.
+func (c *Cluster) listAll() []*guest {
+	all := slices.AppendSeq(slices.Collect(maps.Values(c.guests)), maps.Values(c.containers))
+	slices.SortFunc(all, func(a, b *guest) int { return cmp.Compare(a.vmid, b.vmid) })
+	return all
+}
+
+// listResources follows resources (pve-manager, PVE/API2/Cluster.pm), which hides a pool without Pool.Audit.
 func (c *Cluster) listResources(r *request) (any, error) {
 	if r.FormValue("type") == "storage" {
 		return c.listStorageResources(), nil
 	}
 	out := []object{}
 	for _, g := range c.listVisible() {
-		o := describeGuest(g)
+		describe := describeGuest
+		if g.isContainer {
+			describe = describeContainer
+		}
+		o := describe(g)
 		delete(o, "pid")
-		maps.Copy(o, object{"id": fmt.Sprint("qemu/", g.vmid), "type": "qemu", "node": g.node, "template": 0})
-		if out = append(out, o); g.isPaused {
+		delete(o, "cpus")
+		maps.Copy(o, object{"id": fmt.Sprint(g.kind(), "/", g.vmid), "type": g.kind(), "node": g.node, "template": 0, "maxcpu": g.cores})
+		if g.isPaused {
 			o["status"] = g.monitorState()
 		}
-	}
-	for vmid, g := range c.containers {
-		o := describeContainer(g)
-		delete(o, "pid")
-		maps.Copy(o, object{"id": fmt.Sprint("lxc/", vmid), "node": g.node, "template": 0})
+		if g.haState != "" {
+			o["hastate"] = g.haState
+		}
+		if g.pool != "" && slices.Contains(c.rights, "Pool.Audit") {
+			o["pool"] = g.pool
+		}
 		out = append(out, o)
 	}
 	return out, nil
 }
 
-func (c *Cluster) listReplication(*request) (any, error) {
-	out := []object{}
-	for _, g := range c.listVisible() {
-		for i, node := range g.replicas {
-			out = append(out, object{"id": fmt.Sprint(g.vmid, "-", i), "type": "local", "guest": g.vmid, "jobnum": i, "source": g.node, "target": node})
-		}
-	}
-	return out, nil
-}
-
-func (c *Cluster) getHAStatus(r *request) (any, error) {
-	now := time.Now().Format(time.ANSIC)
-	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum())}
-	if !c.hasQuorum() {
-		quorum["status"] = fmt.Sprintf("No quorum on node '%s'!", r.local)
-	}
-	if len(c.modes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(c.guests)), func(g *guest) bool { return g.haState != "" }) {
-		return []object{quorum, {"id": "fencing", "type": "fencing", "node": "h0", "status": "standby (CRM watchdog standby)", "armed-state": "standby"}}, nil
-	}
-	out := []object{quorum,
-		{"id": "master", "type": "master", "node": "h0", "status": fmt.Sprintf("h0 (%s, %s)", cmp.Or(c.modes["master"], "active"), now)},
-		{"id": "fencing", "type": "fencing", "node": "h0", "status": "armed (CRM watchdog active)", "armed-state": "armed"}}
-	for _, node := range c.nodeNames() {
-		out = append(out, object{"id": "lrm:" + node, "type": "lrm", "node": node,
-			"status": fmt.Sprintf("%s (%s, watchdog active, %s)", node, cmp.Or(c.modes[node], "active"), now)})
-	}
-	for _, g := range c.guests {
-		if sid := fmt.Sprint("vm:", g.vmid); g.haState != "" {
-			out = append(out, object{"id": "service:" + sid, "type": "service", "sid": sid, "node": g.node, "state": g.haState, "crm_state": g.haState,
-				"request_state": g.requestedState(), "failback": g.failback, "status": fmt.Sprintf("%s (%s, %s)", sid, g.node, g.haState)})
-			if g.group != "" {
-				out[len(out)-1]["group"] = g.group
-			}
-		}
-	}
-	return out, nil
-}
-
-func (c *Cluster) listRules(r *request) (any, error) {
-	if c.version < 9 {
-		return nil, notImplemented(r)
-	}
-	return append([]object{}, c.rules...), nil
-}
-
+// listTasks follows node_tasks (pve-manager, PVE/API2/Tasks.pm).
 func (c *Cluster) listTasks(r *request) (any, error) {
 	var running, ended []object
 	since, _ := strconv.ParseInt(r.FormValue("since"), 10, 64)
 	for _, t := range slices.Backward(c.tasks) {
 		if t.node != r.PathValue("node") || t.begun.Unix() < since || r.Form.Has("vmid") && r.FormValue("vmid") != fmt.Sprint(t.vmid) {
+			continue
+		}
+		if r.Form.Has("typefilter") && r.FormValue("typefilter") != t.kind || t.status != "" && r.FormValue("source") == "active" {
 			continue
 		}
 		if o := t.describe(); t.status != "" {
@@ -153,7 +125,7 @@ func (c *Cluster) getLog(r *request) (any, error) {
 	start, _ := strconv.Atoi(r.FormValue("start"))
 	limit, _ := strconv.Atoi(cmp.Or(r.FormValue("limit"), "50"))
 	out := []object{}
-	for n := start; n < min(len(t.log), start+limit); n++ {
+	for n := start; n < min(len(t.log), start+cmp.Or(limit, len(t.log))); n++ {
 		out = append(out, object{"n": n + 1, "t": t.log[n]})
 	}
 	return out, nil
@@ -171,9 +143,9 @@ func (c *Cluster) stopTask(r *request) (any, error) {
 }
 
 func describeGuest(g *guest) object {
-	out := object{"vmid": g.vmid, "name": g.config["name"], "status": "stopped", "cpus": 1, "maxmem": g.memoryMiB << 20, "uptime": 0, "cpu": 0, "mem": 0}
+	out := object{"vmid": g.vmid, "name": g.name(), "status": "stopped", "cpus": g.cores, "maxmem": g.memoryMiB << 20, "uptime": 0, "cpu": 0, "mem": 0}
 	if g.process != nil {
-		out["status"], out["pid"] = "running", g.process.cmd.Process.Pid
+		out["status"], out["pid"] = "running", g.process.pid
 	}
 	for _, key := range []string{"lock", "tags", "template"} {
 		if value, ok := g.config[key]; ok {
@@ -186,7 +158,7 @@ func describeGuest(g *guest) object {
 func (c *Cluster) listGuests(r *request) (any, error) {
 	out := []object{}
 	for _, g := range c.listVisible() {
-		if g.node != r.PathValue("node") {
+		if g.isContainer || g.node != r.PathValue("node") {
 			continue
 		}
 		if r.FormValue("full") == "1" {
@@ -204,15 +176,28 @@ func (c *Cluster) getGuest(r *request) (any, error) {
 	return out, nil
 }
 
+// rrdFrame is the step, in seconds, and the number of rows of a timeframe.
+type rrdFrame struct{ step, rows int64 }
+
+// rrdFrames are by version (create_rrd_data in pve-cluster 9.1.6, PVE/RRD.pm).
+var rrdFrames = map[int]map[string]rrdFrame{
+	8: {"hour": {60, 60}, "day": {1800, 70}, "week": {10800, 70}, "month": {43200, 70}},
+	9: {"hour": {60, 60}, "day": {60, 1440}, "week": {1800, 336}, "month": {1800, 1440}},
+}
+
 func (c *Cluster) getRRD(r *request) (any, error) {
-	step := map[string]int64{"day": 60, "month": 1800}[r.FormValue("timeframe")]
+	g, frame := r.guest, rrdFrames[c.version][r.FormValue("timeframe")]
 	out := []object{}
-	for i := int64(1440); i > 0 && step > 0; i-- {
-		row := object{"time": (time.Now().Unix()/step - i + 1) * step}
-		if g := r.guest; g.meanCPU > 0 {
-			maps.Copy(row, object{"cpu": g.meanCPU, "maxcpu": 1, "memhost": 30 << 20, "netin": 1000.5, "netout": 20, "diskread": 0, "diskwrite": 4096})
+	for i := frame.rows; i > 0; i-- {
+		row := object{"time": (time.Now().Unix()/frame.step - i + 1) * frame.step}
+		if out = append(out, row); g.meanCPU == 0 {
+			continue
 		}
-		out = append(out, row)
+		maps.Copy(row, object{"cpu": g.meanCPU, "maxcpu": g.cores, "mem": g.usedMiB << 20, "maxmem": g.memoryMiB << 20,
+			"netin": 1000.5, "netout": 20, "diskread": 0, "diskwrite": 4096})
+		if c.version >= 9 && !g.isContainer {
+			row["memhost"] = g.usedMiB << 20
+		}
 	}
 	return out, nil
 }
@@ -233,40 +218,42 @@ func (c *Cluster) checkMigration(r *request) (any, error) {
 	if err := c.checkGuest(g); err != nil {
 		return nil, err
 	}
-	allowed, others := []string{}, map[string]object{}
+	allowed, others := c.checkDestinations(g)
+	out := object{"running": toNumber(g.process != nil), "allowed_nodes": allowed, "not_allowed_nodes": others,
+		"local_disks": append([]object{}, g.localDisks...), "local_resources": append([]string{}, g.devices...),
+		"mapped-resources": []string{}, "mapped-resource-info": object{}, "has-dbus-vmstate": 1}
+	if g.haState != "" {
+		out["dependent-ha-resources"] = c.listPartnerIDs(g)
+	}
+	return out, nil
+}
+
+// checkDestinations follows get_resource_motion_info (pve-ha-manager, PVE/HA/Config.pm), which ignores node affinity.
+func (c *Cluster) checkDestinations(g *guest) (allowed []string, others map[string]object) {
+	allowed, others = []string{}, map[string]object{}
 	for _, node := range slices.DeleteFunc(c.nodeNames(), func(n string) bool { return n == g.node }) {
 		others[node] = object{}
 		if slices.Contains(g.lacksStorage, node) {
 			others[node]["unavailable_storages"] = []string{"fast"}
 		}
-		for _, sid := range c.listBound(g, "negative") {
-			if vmid, _ := strconv.Atoi(strings.TrimPrefix(sid, "vm:")); c.guests[vmid] != nil && c.guests[vmid].node == node {
-				others[node]["blocking-ha-resources"] = []object{{"sid": sid, "cause": "resource-affinity"}}
+		for _, other := range c.listBound(g, "negative") {
+			if other.node == node && other.haTarget == "" {
+				others[node]["blocking-ha-resources"] = []object{{"sid": other.serviceID(), "cause": "resource-affinity"}}
 			}
 		}
 		if len(others[node]) == 0 {
 			allowed = append(allowed, node)
 		}
 	}
-	out := object{"running": toNumber(g.process != nil), "allowed_nodes": allowed, "not_allowed_nodes": others,
-		"local_disks": append([]object{}, g.localDisks...), "local_resources": append([]string{}, g.devices...),
-		"mapped-resources": []string{}, "mapped-resource-info": object{}, "has-dbus-vmstate": 1}
-	if g.haState != "" {
-		out["dependent-ha-resources"] = c.listBound(g, "positive")
-	}
-	return out, nil
+	return allowed, others
 }
 
-// listBound returns the other resources in a guest's rules of resource affinity.
-func (c *Cluster) listBound(g *guest, affinity string) []string {
-	out, sid := []string{}, fmt.Sprint("vm:", g.vmid)
-	for _, rule := range c.rules {
-		if members := strings.Split(fmt.Sprint(rule["resources"]), ","); rule["type"] == "resource-affinity" && rule["affinity"] == affinity &&
-			slices.Contains(members, sid) {
-			out = append(out, slices.DeleteFunc(members, func(other string) bool { return other == sid })...)
-		}
+func (c *Cluster) listPartnerIDs(g *guest) []string {
+	ids := []string{}
+	for _, partner := range c.listBound(g, "positive") {
+		ids = append(ids, partner.serviceID())
 	}
-	return out
+	return ids
 }
 
 func (c *Cluster) requestMigration(r *request) (any, error) {
@@ -280,7 +267,7 @@ func (c *Cluster) requestMigration(r *request) (any, error) {
 		return nil, newServerError("no such cluster node '%s'", to)
 	case g.process != nil && r.FormValue("online") != "1":
 		return nil, newServerError("can't migrate running VM without --online")
-	case g.replicas != nil && !slices.Contains(g.replicas, to):
+	case g.process != nil && g.haState == "" && g.replicas != nil && !slices.Contains(g.replicas, to): // HA forces it
 		return nil, newServerError("Cannot live-migrate replicated VM to node '%s' - not a replication target.", to)
 	case slices.Contains(g.lacksStorage, to):
 		return nil, newServerError("storage 'fast' is not available on node '%s'", to)

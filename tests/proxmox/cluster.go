@@ -1,6 +1,7 @@
 // Package proxmox is a MOCK of a cluster of Proxmox VE, which cannot be installed where the tests
 // run. It is not Proxmox VE. Its answers and task logs have the form of those that version 9.2 gave, and what it
-// does follows a reading of the source.
+// does follows a reading of the source. Comments name the files. Unless they give a version, these are from
+// pve-manager 9.2.11, qemu-server 9.2.6, pve-container 6.1.10, pve-guest-common 6.0.2 and pve-ha-manager 5.2.0.
 //
 // Each host of a lab is a node, with an HTTPS server on 127.0.0.1:8006 that answers the methods that
 // the driver uses. Guests are real processes of QEMU in qemu.slice/VMID.scope with taps named
@@ -19,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -29,14 +31,17 @@ import (
 
 // Cluster is the stand-in and its agents. Make it with Up.
 type Cluster struct {
-	Agents *cluster.Cluster
-	schema schema // nil: requests are not checked
-	dir    string
+	Agents   *cluster.Cluster
+	nodes    []string
+	machines machines
+	schema   schema // nil: requests are not checked
+	dir      string
 	// ctx ends the tasks and the guests.
-	ctx      context.Context
-	close    func()
-	working  sync.WaitGroup // tasks
-	managing sync.WaitGroup // HA
+	ctx          context.Context
+	close        func()
+	working      sync.WaitGroup // tasks
+	managing     sync.WaitGroup // HA
+	inventedPIDs atomic.Int32
 
 	mu    sync.Mutex
 	state // guarded by mu
@@ -82,9 +87,20 @@ type state struct {
 	// usedMetadata is that of each thin pool, in bytes.
 	usedMetadata int64
 	// containers are by vmid.
-	containers map[int]*guest
+	containers        map[int]*guest
+	createdContainers int
+	backupJobs        []backupJob
+	backupRuns        []*backupRun
+	// moreStorages are configurations, such as zfsStorage, besides those that every cluster has.
+	moreStorages []object
 	// requests counts the requests to migrate that came with the token, and coldMigrations those of a stopped guest.
 	requests, coldMigrations int
+}
+
+func newState() state {
+	return state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]*guest{}, version: 9,
+		offline: map[string]bool{}, leftovers: map[volume]bool{}, ha: haManager{isRunning: true, requests: map[string]bool{}},
+		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}, freeSpace: storageSize}
 }
 
 type volume struct{ node, id string }
@@ -118,6 +134,7 @@ func Up(ctx context.Context, bin, schemaFile string) (c *Cluster, down func() er
 
 func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Cluster, error) {
 	c := &Cluster{dir: filepath.Join(l.Host(0).Dir(), "proxmox")}
+	c.machines = labMachines{c}
 	var err error
 	if c.schema, err = readSchema(schemaFile); err != nil {
 		return nil, err
@@ -128,6 +145,7 @@ func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Clust
 	c.ctx, c.close = context.WithCancel(context.WithoutCancel(ctx))
 	err = errors.Join(os.MkdirAll(c.dir, 0o755), tiny.Build(ctx, c.diskOf(false), false), tiny.Build(ctx, c.diskOf(true), true))
 	for _, n := range c.Agents.Nodes {
+		c.nodes = append(c.nodes, n.Host.Name())
 		err = errors.Join(err, c.addNode(ctx, n))
 	}
 	if err = errors.Join(err, c.Reset()); err != nil {
@@ -174,15 +192,10 @@ func (c *Cluster) Reset() error {
 	c.working.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, g := range c.guests {
-		g.process.stop()
+	for _, g := range c.listAll() {
+		g.stop()
 	}
-	for _, g := range c.containers {
-		err = errors.Join(err, g.stopContainer())
-	}
-	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]*guest{}, version: 9,
-		offline: map[string]bool{}, leftovers: map[volume]bool{}, ha: haManager{isRunning: true, requests: map[string]bool{}},
-		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}, freeSpace: storageSize}
+	c.state = newState()
 	for _, n := range c.Agents.Nodes {
 		_ = os.Remove(n.Log()) // there is none at first
 		err = errors.Join(err, writeFile(tokenFileOf(n), token+"\n"))
@@ -210,9 +223,4 @@ func (c *Cluster) SchemaErrors() (out []string) {
 	return out
 }
 
-func (c *Cluster) nodeNames() (names []string) {
-	for _, n := range c.Agents.Nodes {
-		names = append(names, n.Host.Name())
-	}
-	return names
-}
+func (c *Cluster) nodeNames() []string { return slices.Clone(c.nodes) }

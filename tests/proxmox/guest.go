@@ -1,14 +1,11 @@
 package proxmox
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -23,10 +20,18 @@ type guest struct {
 	// memoryMiB beyond the usual is filled, so that a copy has to send it.
 	memoryMiB int
 	process   *process // nil: it is stopped
-	// socket shows that a container runs. A container has no process.
-	socket net.Listener
+	// usedMiB is the memory in use. For a container, memoryMiB is only its limit.
+	usedMiB     int
+	cores       int
+	isContainer bool
+	snapshots   []string // of a container
+	pool        string
 
 	haState string // "": it is not under HA
+	// haTarget is the node to which HA is migrating it.
+	haTarget string
+	// isRestarting is true while HA has a container shut down for a migration.
+	isRestarting bool
 	// evacuatedFrom is the node to which HA returns it after the maintenance mode.
 	evacuatedFrom string
 	// failback and group are HA's.
@@ -35,13 +40,27 @@ type guest struct {
 	// localDisks and devices are as the check of a migration lists them. lacksStorage has nodes.
 	localDisks            []object
 	devices, lacksStorage []string
-	replicas              []string // nodes
+	replicas              []string               // nodes
+	jobs                  map[string]*replicaJob // by node; see findJob
 	// meanCPU is what the RRD has of the last month, as a share of its CPU; 0: nothing.
 	meanCPU float64
 }
 
-// process is a QEMU.
+// machines run the guests.
+type machines interface {
+	// startVM passes further arguments to QEMU.
+	startVM(g *guest, node string, more ...string) (*process, error)
+	startContainer(g *guest) (*process, error)
+	// copyMemory copies at a speed in bytes/s, and writes its progress to the task's log.
+	copyMemory(t *task, from, to *process, socket string, speed float64) error
+	resumeVM(p *process) error
+}
+
+// process is a QEMU, or the init of a container.
 type process struct {
+	pid  int
+	kill func()
+	// Only a real QEMU has these.
 	cmd     *exec.Cmd
 	monitor string
 }
@@ -61,7 +80,7 @@ func (c *Cluster) consoleOf(vmid int) string {
 
 // addGuest starts a VM of one CPU on the first node, after edit has changed it.
 func (c *Cluster) addGuest(vmid int, name string, edit func(*guest)) error {
-	g := &guest{vmid: vmid, node: c.nodeNames()[0], failback: 1, memoryMiB: usualMemoryMiB}
+	g := &guest{vmid: vmid, node: c.nodeNames()[0], cores: 1, usedMiB: 30, failback: 1, memoryMiB: usualMemoryMiB}
 	g.config = object{"name": name, "memory": "32", "cores": 1, "cpu": "qemu64",
 		"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1", "smbios1": fmt.Sprintf("uuid=5d1f0c3e-0000-4000-8000-%012d", vmid)}
 	if edit != nil {
@@ -69,75 +88,42 @@ func (c *Cluster) addGuest(vmid int, name string, edit func(*guest)) error {
 	}
 	_ = os.Remove(c.consoleOf(vmid)) // of an earlier guest, if any
 	var err error
-	if g.process, err = c.startQEMU(g, g.node); err == nil {
+	if g.process, err = c.machines.startVM(g, g.node); err == nil {
 		c.change(func() { c.guests[vmid] = g })
 	}
 	return err
 }
 
-// startQEMU returns when QEMU answers.
-func (c *Cluster) startQEMU(g *guest, node string, more ...string) (*process, error) {
-	n, err := c.Agents.Node(node)
-	if err != nil {
-		return nil, err
-	}
-	scope := filepath.Join(n.Host.MachineCgroup(), "qemu.slice", fmt.Sprint(g.vmid, ".scope"))
-	p := &process{monitor: filepath.Join(c.dir, fmt.Sprint(g.vmid, node))}
-	args := []string{"sh", "-c", `mkdir -p "$0" && echo $$ > "$0/cgroup.procs" && exec "$@"`, scope,
-		"qemu-system-x86_64", "-name", fmt.Sprint(g.config["name"], ",debug-threads=on"),
-		"-qmp", fmt.Sprintf("unix:/run/qemu-server/%d.qmp,server=on,wait=off", g.vmid),
-		"-smbios", fmt.Sprint("type=1,", g.config["smbios1"]), "-cpu", fmt.Sprint(g.config["cpu"], ",+lahf_lm"),
-		"-m", fmt.Sprint(g.memoryMiB), "-accel", "tcg,tb-size=8",
-		"-nodefaults", "-display", "none", "-monitor", "unix:" + p.monitor + ",server=on,wait=off",
-		"-chardev", "file,id=console,append=on,path=" + c.consoleOf(g.vmid), "-serial", "chardev:console",
-		"-drive", "if=virtio,format=raw,readonly=on,file=" + c.diskOf(g.isBusy),
-		"-netdev", fmt.Sprintf("tap,id=net0,ifname=tap%di0,script=no,downscript=no", g.vmid), "-device", "virtio-net-pci,netdev=net0,romfile="}
-	if g.memoryMiB > usualMemoryMiB {
-		args = append(args, "-machine", "memory-backend=ram",
-			"-object", fmt.Sprintf("memory-backend-file,id=ram,size=%dM,mem-path=%s,share=off,prealloc=on", g.memoryMiB, c.fillingOf()))
-	}
-	if g.isPaused || g.isFrozen {
-		args = append(args, "-S")
-	}
-	var complaint strings.Builder
-	p.cmd = n.Host.Command(c.ctx, append(args, more...)...)
-	p.cmd.Stderr = &complaint
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	if err := retryCheck(c.ctx, 20*time.Second, func() error { _, err := p.askMonitor("info status"); return err }); err != nil {
-		p.stop()
-		return nil, fmt.Errorf("start guest %d: %w: %s", g.vmid, err, complaint.String())
-	}
-	return p, nil
-}
-
-// askMonitor gives a command to QEMU's monitor.
-func (p *process) askMonitor(command string) (string, error) {
-	conn, err := net.Dial("unix", p.monitor)
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute)) // a failure shows when it is used
-	if _, err := fmt.Fprintln(conn, command); err != nil {
-		return "", err
-	}
-	var text []byte
-	for buf := make([]byte, 4096); bytes.Count(text, []byte("(qemu) ")) < 2; {
-		n, err := conn.Read(buf)
-		if text = append(text, buf[:n]...); err != nil {
-			return string(text), err
-		}
-	}
-	return string(text), nil
-}
-
 func (p *process) stop() {
 	if p != nil {
-		_ = p.cmd.Process.Kill() // fails if it has ended
-		_ = p.cmd.Wait()         // says that it was killed
+		p.kill()
 	}
+}
+
+func (g *guest) stop() {
+	g.process.stop()
+	g.process = nil
+}
+
+func (g *guest) name() string {
+	if g.isContainer {
+		return fmt.Sprint(g.config["hostname"])
+	}
+	return fmt.Sprint(g.config["name"])
+}
+
+func (g *guest) kind() string {
+	if g.isContainer {
+		return "lxc"
+	}
+	return "qemu"
+}
+
+func (g *guest) serviceID() string {
+	if g.isContainer {
+		return fmt.Sprint("ct:", g.vmid)
+	}
+	return fmt.Sprint("vm:", g.vmid)
 }
 
 // retryCheck repeats a check until it succeeds, and else returns its last error.
@@ -151,8 +137,11 @@ func retryCheck(ctx context.Context, limit time.Duration, check func() error) er
 
 // requestedState is the state in which HA keeps the guest.
 func (g *guest) requestedState() string {
-	if g.process == nil {
+	if g.process == nil && !g.isRestarting {
 		return "stopped"
 	}
 	return "started"
 }
+
+// inventPID returns a new ID above those of all real processes.
+func (c *Cluster) inventPID() int { return 1<<22 + int(c.inventedPIDs.Add(1)) }

@@ -2,11 +2,8 @@ package proxmox
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -41,6 +38,7 @@ func (c *Cluster) runHA() {
 			return
 		case <-time.After(haRound):
 			c.change(c.playHARound)
+			c.change(c.runDueReplication)
 		}
 	}
 }
@@ -64,21 +62,32 @@ func (c *Cluster) playHARound() {
 	}
 	c.ha.accepted, c.ha.roundsWithoutQuorum = maps.Clone(c.ha.requests), 0
 	clear(c.ha.requests)
-	for _, g := range c.guests {
-		if g.haState != "started" {
-			continue
+	services := c.listServices()
+	slices.SortFunc(services, func(a, b *guest) int { return cmp.Compare(a.serviceID(), b.serviceID()) })
+	for _, g := range services {
+		if g.haState == "started" && !g.isRestarting && !c.offline[g.node] {
+			c.placeService(g)
 		}
-		if c.modes[g.node] == maintenanceMode {
-			g.evacuatedFrom = cmp.Or(g.evacuatedFrom, g.node)
-		} else if g.evacuatedFrom == g.node {
-			g.evacuatedFrom = ""
-		}
-		c.startHAMigration(g, c.chooseNode(g))
 	}
 }
 
+// placeService follows next_state_started (pve-ha-manager, PVE/HA/Manager.pm). Maintenance mode leaves stopped guests alone.
+func (c *Cluster) placeService(g *guest) {
+	to := c.chooseNode(g)
+	if c.modes[g.node] == maintenanceMode {
+		g.evacuatedFrom = g.node
+	} else if to != g.node || g.evacuatedFrom == g.node {
+		g.evacuatedFrom = ""
+	}
+	state := "migrate"
+	if g.isContainer {
+		state = "relocate"
+	}
+	c.startHAMigration(g, to, state)
+}
+
 func (c *Cluster) fenceNodes() {
-	for _, g := range c.guests {
+	for _, g := range c.listAll() {
 		if g.haState != "" && g.process != nil {
 			c.ha.fenced = append(c.ha.fenced, g.node)
 			c.stopGuestsOn(g.node)
@@ -87,54 +96,62 @@ func (c *Cluster) fenceNodes() {
 }
 
 func (c *Cluster) stopGuestsOn(node string) {
-	for _, g := range c.guests {
+	for _, g := range c.listAll() {
 		if g.node == node {
-			g.process.stop()
-			g.process = nil
+			g.stop()
 		}
 	}
 }
 
-// chooseNode returns where HA wants a guest: among the open nodes of the highest priority, where it came from or is.
-func (c *Cluster) chooseNode(g *guest) string {
-	open := slices.DeleteFunc(slices.Concat([]string{g.evacuatedFrom, g.node}, c.nodeNames()), func(node string) bool {
-		return node == "" || c.offline[node] || c.modes[node] == maintenanceMode
-	})
-	switch {
-	case len(open) == 0:
-		return g.node
-	case g.failback == 0:
-		return open[0]
+// acceptHARequest follows queue_resource_motion (pve-ha-manager, PVE/HA/Manager.pm). It drops a request silently.
+func (c *Cluster) acceptHARequest(g *guest, to string) {
+	isBlocking := func(other *guest) bool { return other.node == to && other.haTarget == "" }
+	if !c.isOpen(to) || slices.ContainsFunc(c.listBound(g, "negative"), isBlocking) {
+		return
 	}
-	return slices.MaxFunc(open, func(a, b string) int { return cmp.Compare(c.findPriority(g, a), c.findPriority(g, b)) })
-}
-
-// findPriority returns -1 for a node that no rule of the guest names.
-func (c *Cluster) findPriority(g *guest, node string) int {
-	for _, rule := range c.rules {
-		for entry := range strings.SplitSeq(fmt.Sprint(rule["nodes"]), ",") {
-			if name, text, _ := strings.Cut(entry, ":"); name == node && rule["resources"] == fmt.Sprint("vm:", g.vmid) {
-				priority, _ := strconv.Atoi(text) // 0 if none is given
-				return priority
-			}
-		}
+	for _, member := range append(c.listBound(g, "positive"), g) {
+		c.startHAMigration(member, to, "migrate")
 	}
-	return -1
 }
 
 // startHAMigration ignores a guest that is there or already migrating. The caller holds c.mu.
-func (c *Cluster) startHAMigration(g *guest, to string) {
-	if g.node == to || g.haState == "migrate" {
+//
+// HA forces a VM's migration with its local disks (PVE/HA/Resources/PVEVM.pm). It shuts a container down first
+// (PVECT.pm), and starts it in a later round.
+func (c *Cluster) startHAMigration(g *guest, to, state string) {
+	if g.node == to || g.haTarget != "" {
 		return
 	}
-	g.haState = "migrate"
+	g.haState, g.haTarget = state, to
+	c.afterRound(func() {
+		if g.isContainer && g.process != nil && g.config["lock"] == nil {
+			g.isRestarting = true
+			g.stop()
+		}
+		c.startTask(g, g.migrationTask(), "root@pam", func(t *task) error {
+			defer c.change(func() { c.endHAMigration(g) })
+			return c.migrate(t, g, to, true)
+		})
+	})
+}
+
+func (c *Cluster) endHAMigration(g *guest) {
+	g.haState, g.haTarget = g.requestedState(), ""
+	if !g.isRestarting {
+		return
+	}
+	c.afterRound(func() {
+		g.isRestarting = false
+		if c.startContainer(g) != nil {
+			g.haState = "error"
+		}
+	})
+}
+
+// afterRound calls do with the lock held, one round of HA later.
+func (c *Cluster) afterRound(do func()) {
 	c.working.Go(func() {
 		time.Sleep(haRound)
-		c.change(func() {
-			c.startTask(g, "qmigrate", "root@pam", func(t *task) error {
-				defer c.change(func() { g.haState = g.requestedState() })
-				return c.migrate(t, g, to, true)
-			})
-		})
+		c.change(do)
 	})
 }

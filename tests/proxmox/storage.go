@@ -18,16 +18,22 @@ const metadataSize = 100 << 20
 // localPath is that of the storage "local". Only /etc differs between the nodes.
 const localPath = "/etc/vz"
 
+// zfsStorage and cephStorage are for state.moreStorages. Each is a tenth full.
+var (
+	zfsStorage  = object{"storage": "local-zfs", "type": "zfspool", "pool": "rpool/data", "shared": 0}
+	cephStorage = object{"storage": "ceph", "type": "rbd", "pool": "ceph", "shared": 1}
+)
+
 func (c *Cluster) listStorageConfig(*request) (any, error) {
 	if !slices.Contains(c.rights, "Datastore.Audit") {
 		return []object{}, nil
 	}
-	return []object{
+	return append([]object{
 		{"storage": "local", "type": "dir", "path": localPath},
 		{"storage": "local-lvm", "type": "lvmthin", "vgname": "pve", "thinpool": "data"},
 		{"storage": "old-nas", "type": "nfs", "path": "/mnt/pve/old-nas", "shared": 1},
 		{"storage": "nas", "type": "nfs", "path": "/mnt/pve/nas", "shared": 1},
-	}, nil
+	}, c.moreStorages...), nil
 }
 
 // describeStorages counts a disk only once it has arrived, which is the latest that a thin pool may show it.
@@ -38,12 +44,12 @@ func (c *Cluster) describeStorages(node string) []object {
 	free := c.freeSpace
 	for _, g := range c.guests {
 		for _, disk := range g.localDisks {
-			if size, ok := disk["size"].(int); ok && g.node == node {
+			if size, ok := disk["size"].(int); ok && g.node == node && !strings.HasPrefix(fmt.Sprint(disk["volid"]), "local-zfs:") {
 				free = max(0, free-int64(size))
 			}
 		}
 	}
-	return []object{
+	storages := []object{
 		{"storage": "nas", "type": "nfs", "content": "iso,images", "active": 1, "enabled": 1, "shared": 1,
 			"avail": c.freeSpace, "used": max(0, storageSize-c.freeSpace), "total": storageSize},
 		{"storage": "local-lvm", "type": "lvmthin", "content": "rootdir,images", "active": 1, "enabled": 1, "shared": 0,
@@ -52,6 +58,11 @@ func (c *Cluster) describeStorages(node string) []object {
 		{"storage": "local", "type": "dir", "content": "backup,snippets", "active": 1, "enabled": 1, "shared": 0,
 			"avail": 0, "used": storageSize / 20 * 19, "total": storageSize},
 	}
+	for _, s := range c.moreStorages {
+		storages = append(storages, object{"storage": s["storage"], "type": s["type"], "content": "rootdir,images", "active": 1, "enabled": 1,
+			"shared": s["shared"], "avail": 9 << 40, "used": 1 << 40, "total": 10 << 40})
+	}
+	return storages
 }
 
 func (c *Cluster) listStorages(r *request) (any, error) {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -24,12 +22,26 @@ type task struct {
 }
 
 func (t *task) upid() string {
-	return fmt.Sprintf("UPID:%s:%08X:%08X:%08X:%s:%d:%s:", t.node, t.pid, t.pid, t.begun.Unix(), t.kind, t.vmid, t.user)
+	return fmt.Sprintf("UPID:%s:%08X:%08X:%08X:%s:%s:%s:", t.node, t.pid, t.pid, t.begun.Unix(), t.kind, t.id(), t.user)
+}
+
+// id is empty unless the task is about one guest.
+func (t *task) id() string {
+	if t.vmid == 0 {
+		return ""
+	}
+	return fmt.Sprint(t.vmid)
+}
+
+func (c *Cluster) addTask(node, kind, user string, vmid int) *task {
+	t := &task{node: node, kind: kind, user: user, vmid: vmid, pid: 4000 + len(c.tasks), begun: time.Now()}
+	c.tasks = append(c.tasks, t)
+	return t
 }
 
 // describe returns the entry in a list of tasks. Once a task has ended, the name of its token has a field of its own.
 func (t *task) describe() object {
-	o := object{"upid": t.upid(), "node": t.node, "type": t.kind, "id": fmt.Sprint(t.vmid), "user": t.user, "pid": t.pid, "pstart": t.pid,
+	o := object{"upid": t.upid(), "node": t.node, "type": t.kind, "id": t.id(), "user": t.user, "pid": t.pid, "pstart": t.pid,
 		"starttime": t.begun.Unix(), "status": cmp.Or(t.status, "RUNNING")}
 	if t.status != "" {
 		o["endtime"] = t.ended.Unix()
@@ -53,8 +65,7 @@ var errKilled = errors.New("killed")
 
 // startTask runs work in the background. The caller holds c.mu, and work does not. The status of a task that fails has no reason.
 func (c *Cluster) startTask(g *guest, kind, user string, work func(*task) error) *task {
-	t := &task{node: g.node, kind: kind, user: user, vmid: g.vmid, pid: 4000 + len(c.tasks), begun: time.Now()}
-	c.tasks = append(c.tasks, t)
+	t := c.addTask(g.node, kind, user, g.vmid)
 	c.working.Go(func() {
 		status := "OK"
 		if err := work(t); errors.Is(err, errKilled) {
@@ -72,23 +83,55 @@ func (c *Cluster) startTask(g *guest, kind, user string, work func(*task) error)
 // startMigration begins a move as the API does: for a guest under HA, it only files a request. The caller holds c.mu.
 func (c *Cluster) startMigration(g *guest, to, user string, withDisks bool) *task {
 	if g.haState == "" {
-		return c.startTask(g, "qmigrate", user, func(t *task) error { return c.migrate(t, g, to, withDisks) })
+		return c.startTask(g, g.migrationTask(), user, func(t *task) error { return c.migrate(t, g, to, withDisks) })
 	}
-	c.working.Go(func() {
-		time.Sleep(haRound)
-		c.change(func() { c.startHAMigration(g, to) })
-	})
+	c.afterRound(func() { c.acceptHARequest(g, to) })
 	return c.startTask(g, "hamigrate", user, func(*task) error { return nil })
 }
 
-// migrate copies the guest. Its configuration moves when the copy is complete, and then it is resumed.
+func (g *guest) migrationTask() string {
+	if g.isContainer {
+		return "vzmigrate"
+	}
+	return "qmigrate"
+}
+
+// migrate locks a guest, and migrates it.
 func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
+	err := c.awaitSync(g)
+	c.change(func() {
+		if err = cmp.Or(err, c.checkGuest(g)); err == nil {
+			g.config["lock"] = "migrate"
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if g.isContainer {
+		return c.migrateContainer(g, to)
+	}
+	if err := c.replicateForMigration(g, to); err != nil {
+		c.change(func() { delete(g.config, "lock") })
+		return err
+	}
+	return c.migrateVM(t, g, to, withDisks)
+}
+
+// moveConfig makes a guest belong to another node. The caller holds c.mu.
+func (c *Cluster) moveConfig(g *guest, to string) {
+	g.reverseReplication(to)
+	g.node = to
+}
+
+// migrateVM copies a locked VM. Its configuration moves when the copy is complete, and then it is resumed.
+func (c *Cluster) migrateVM(t *task, g *guest, to string, withDisks bool) error {
 	var s state
 	var old *process
 	c.change(func() {
-		s, old, g.config["lock"], c.failure = c.state, g.process, "migrate", ""
+		s, old, c.failure = c.state, g.process, ""
 		if old == nil {
-			g.node, c.coldMigrations = to, c.coldMigrations+1
+			c.moveConfig(g, to)
+			c.coldMigrations++
 		}
 	})
 	if !s.keepsLock {
@@ -107,7 +150,7 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 		c.writeLog(t, "[%s] %s", to, s.startFailure)
 		return errors.New("online migrate failure - remote command failed with exit code 255")
 	}
-	next, err := c.startQEMU(g, to, "-S", "-incoming", "unix:"+socket)
+	next, err := c.machines.startVM(g, to, "-S", "-incoming", "unix:"+socket)
 	if err != nil {
 		return err
 	}
@@ -126,20 +169,22 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	case s.stalls:
 		err = c.writeStalledLog(t)
 	default:
-		err = c.copyMemory(t, old, next, socket, s.linkSpeed)
+		err = c.machines.copyMemory(t, old, next, socket, s.linkSpeed)
 	}
 	if err != nil {
 		next.stop()
 		return c.abortCopy(t, to, arrived, err)
 	}
-	c.change(func() { g.localDisks = arrived })
-	c.change(func() { g.node, g.process, g.isPaused = to, next, g.isPaused || s.resumeFails })
+	c.change(func() {
+		c.moveConfig(g, to)
+		g.localDisks, g.process, g.isPaused = arrived, next, g.isPaused || s.resumeFails
+	})
 	defer old.stop()
 	if s.resumeFails {
 		return errors.New("tunnel replied 'ERR: resume failed' to command 'resume'")
 	}
 	if !g.isPaused && !g.isFrozen {
-		_, err = next.askMonitor("cont")
+		err = c.machines.resumeVM(next)
 	}
 	return err
 }
@@ -157,44 +202,6 @@ func (c *Cluster) abortCopy(t *task, to string, copies []object, cause error) er
 		}
 	})
 	return errKilled
-}
-
-// copyMemory lets QEMU copy at a speed, and writes what it says to the log.
-func (c *Cluster) copyMemory(t *task, from, to *process, socket string, speed float64) error {
-	_, errSpeed := from.askMonitor(fmt.Sprintf("migrate_set_parameter max-bandwidth %.0fB", cmp.Or(speed, 16<<30)))
-	c.writeLog(t, "start migrate command to unix:%s", socket)
-	_, err := from.askMonitor("migrate -d unix:" + socket)
-	for err = errors.Join(err, errSpeed); err == nil; {
-		time.Sleep(time.Second)
-		var status string
-		status, err = from.askMonitor("info migrate")
-		read := func(name string) float64 {
-			found := append(regexp.MustCompile(`(?m)^`+name+`: ([\d.]+)`).FindStringSubmatch(status), "", "")
-			value, _ := strconv.ParseFloat(found[1], 64) // 0 while the copy begins
-			return value
-		}
-		sent, total := read("transferred ram")/1024, read("total ram")/1024
-		switch {
-		case strings.Contains(status, "status: completed"):
-			c.change(func() { t.copied = time.Duration(read("total time")) * time.Millisecond })
-			c.writeLog(t, "average migration speed: %.1f MiB/s - downtime %.0f ms", 1000*total/max(1, read("total time")), read("downtime"))
-			c.writeLog(t, "migration completed, transferred %.1f MiB VM-state", sent)
-			c.writeLog(t, "migration status: completed")
-			return retryCheck(c.ctx, time.Minute, func() error {
-				if status, err := to.askMonitor("info status"); err != nil || strings.Contains(status, "inmigrate") {
-					return errors.Join(errors.New("the copy has not arrived"), err)
-				}
-				return nil
-			})
-		case strings.Contains(status, "status: failed"):
-			return errors.New("online migrate failure - aborting")
-		}
-		if c.writeLog(t, "migration active, transferred %.1f MiB of %.1f MiB VM-state, %.1f MiB/s", sent, total, read("throughput")/8) {
-			_, err = from.askMonitor("migrate_cancel")
-			return errors.Join(errors.New("online migrate failure - interrupted by signal"), err)
-		}
-	}
-	return err
 }
 
 // writeStalledLog writes the log of a copy that does not converge, and copies nothing. The allowed downtime is doubled as soon as

@@ -1,0 +1,102 @@
+package proxmox
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The answers in this file follow PVE/API2/HA/Status.pm, Groups.pm and Rules.pm of pve-ha-manager.
+
+func (c *Cluster) listServices() []*guest {
+	return slices.DeleteFunc(c.listAll(), func(g *guest) bool { return g.haState == "" })
+}
+
+func (c *Cluster) getHAStatus(r *request) (any, error) {
+	now := time.Now().Format(time.ANSIC)
+	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum())}
+	if !c.hasQuorum() {
+		quorum["status"] = fmt.Sprintf("No quorum on node '%s'!", r.local)
+	}
+	fencing := object{"id": "fencing", "type": "fencing", "node": "h0", "status": "standby (CRM watchdog standby)", "armed-state": "standby"}
+	out, watchdog := []object{quorum}, ""
+	if c.version >= 9 {
+		out, watchdog = append(out, fencing), "watchdog active, "
+	}
+	services := c.listServices()
+	if len(c.modes) == 0 && len(services) == 0 {
+		return out, nil
+	}
+	fencing["status"], fencing["armed-state"] = "armed (CRM watchdog active)", "armed"
+	out = append(out, object{"id": "master", "type": "master", "node": "h0", "status": fmt.Sprintf("h0 (%s, %s)", cmp.Or(c.modes["master"], "active"), now)})
+	for _, node := range c.nodeNames() {
+		out = append(out, object{"id": "lrm:" + node, "type": "lrm", "node": node,
+			"status": fmt.Sprintf("%s (%s, %s%s)", node, cmp.Or(c.modes[node], "active"), watchdog, now)})
+	}
+	for _, g := range services {
+		out = append(out, c.describeService(g))
+	}
+	return out, nil
+}
+
+func (c *Cluster) describeService(g *guest) object {
+	sid, state := g.serviceID(), g.haState
+	if state == "started" && g.isRestarting { // get_verbose_service_state in PVE/HA/Tools.pm
+		state = "starting"
+	}
+	o := object{"id": "service:" + sid, "type": "service", "sid": sid, "node": g.node, "state": state, "crm_state": g.haState,
+		"request_state": g.requestedState(), "status": fmt.Sprintf("%s (%s, %s)", sid, g.node, state)}
+	if c.version >= 9 {
+		o["failback"] = g.failback
+	}
+	if g.group != "" {
+		o["group"] = g.group
+	}
+	return o
+}
+
+func (c *Cluster) getManagerStatus(r *request) (any, error) {
+	nodes, managers, services := object{}, object{}, object{}
+	for _, node := range c.nodeNames() {
+		status, mode := "online", "active"
+		if c.modes[node] == maintenanceMode {
+			status, mode = "maintenance", "maintenance"
+		} else if c.offline[node] {
+			status = "unknown"
+		}
+		nodes[node], managers[node] = status, object{"mode": mode, "state": mode, "timestamp": time.Now().Unix()}
+	}
+	for _, g := range c.listServices() {
+		service := object{"node": g.node, "state": g.haState}
+		if g.haState == "started" && g.process != nil {
+			service["running"] = 1
+		}
+		if g.haTarget != "" {
+			service["target"] = g.haTarget
+		}
+		if g.evacuatedFrom != "" {
+			service["maintenance_node"] = g.evacuatedFrom
+		}
+		services[g.serviceID()] = service
+	}
+	return object{
+		"manager_status": object{"master_node": "h0", "node_status": nodes, "service_status": services, "timestamp": time.Now().Unix()},
+		"lrm_status":     managers,
+		"quorum":         object{"node": r.local, "quorate": toNumber(c.hasQuorum())},
+	}, nil
+}
+
+func (c *Cluster) listGroups(*request) (any, error) {
+	if c.version >= 9 && len(c.groups) == 0 {
+		return nil, newServerError("cannot index groups: ha groups have been migrated to rules")
+	}
+	return append([]object{}, c.groups...), nil
+}
+
+func (c *Cluster) listRules(r *request) (any, error) {
+	if c.version < 9 {
+		return nil, notImplemented(r)
+	}
+	return append([]object{}, c.rules...), nil
+}
