@@ -149,7 +149,7 @@ func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
 	}
 	needs := func(vm *planner.VM) []any {
 		return []any{vm.Memory, vm.HugePageKiB, vm.CPUModel, vm.MachineType, vm.Hardware,
-			withoutGrowth(vm.Disks), vm.Pools, vm.Networks, vm.Placement, vm.Policy}
+			withoutGrowth(vm.Disks), vm.Pools, vm.Networks, vm.Placement, vm.Policy, vm.Backup}
 	}
 	if !reflect.DeepEqual(needs(asked), needs(&now)) {
 		return fmt.Errorf("the devices or rules of %s have changed since the other hosts were asked whether they could take it: try again", asked.Name)
@@ -249,6 +249,9 @@ func (a *Agent) logMigration(u migration.Update, m *records.Migration) {
 		a.log.Info("migration ended", append(about, "outcome", m.Outcome, "reason", m.Reason)...)
 	case u.State == string(negotiate.SourceMigrating):
 		a.log.Info("migration started", append(about, "cause", m.Cause)...)
+		if m.BackupLoss != "" {
+			a.log.Warn("a migration ends the backups of a guest", append(about, "reason", m.BackupLoss)...)
+		}
 	}
 }
 

@@ -254,6 +254,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if !dom.Migratable {
 		p.Unmovable = dom.MigrationBlocker
 	}
+	p.Alias, p.Backup = dom.Alias, (*planner.BackupCoverage)(dom.Backup)
 	p.CanFailOver, p.FailoverBlocker = dom.CanFailOver, dom.FailoverBlocker
 	a.addLocalDisks(&p, dom)
 	if p.Measured {

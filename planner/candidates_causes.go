@@ -184,7 +184,7 @@ func (r *Round) groupVMs() (groups [][]int) {
 }
 
 func mustStayWith(vm, other *VM) bool {
-	return listContainsVM(vm.Policy.Affinity, other.ID, other.Name)
+	return listContainsVM(vm.Policy.Affinity, other.ruleNames())
 }
 
 // assignDuty notes why a candidate has to leave, and where to.
@@ -254,7 +254,7 @@ func (s *source) whyMisplaced(vm *VM) string {
 		if len(vm.Policy.AntiAffinity)+len(other.Policy.AntiAffinity) == 0 || other.ID == vm.ID || slices.Contains(s.h.Outgoing, other.ID) {
 			continue
 		}
-		if excludeEachOther(vm.Policy.AntiAffinity, other.Policy.AntiAffinity, vm.ID, vm.Name, other.ID, other.Name) {
+		if excludeEachOther(vm.Policy.AntiAffinity, other.Policy.AntiAffinity, vm.ruleNames(), other.ruleNames()) {
 			return fmt.Sprintf("%s must not share a host with %s", vm.displayName(), other.displayName())
 		}
 	}
@@ -290,9 +290,9 @@ func (s *source) listBrokenRules() (out []string) {
 func (h *Host) countCompanions(need *Need) (n int) {
 	for i := 0; len(need.Affinity) > 0 && i < len(h.VMs); i++ {
 		vm := &h.VMs[i]
-		comes := listContainsVM(vm.Policy.Affinity, need.VM, need.Name) && vm.ID > need.VM && !need.Drain &&
+		comes := listContainsVM(vm.Policy.Affinity, need.ruleNames()) && vm.ID > need.VM && !need.Drain &&
 			vm.Policy.Pin == "" && vm.Held == "" && len(vm.MigrationRefusals()) == 0
-		n += boolToInt(listContainsVM(need.Affinity, vm.ID, vm.Name) && !comes && !slices.Contains(h.Outgoing, vm.ID))
+		n += boolToInt(listContainsVM(need.Affinity, vm.ruleNames()) && !comes && !slices.Contains(h.Outgoing, vm.ID))
 	}
 	return n
 }

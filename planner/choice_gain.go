@@ -299,6 +299,7 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 	var own refusalList
 	for _, vm := range c.vms {
 		own = slices.Concat(own, c.listMigrationRefusals(vm), hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, dst.location()))
+		own = append(own, s.h.backupRefusals(vm, dst.location())...)
 	}
 	if missing := s.h.missingData(); len(missing) > 0 && !s.h.Draining {
 		own = append(own, refuse(RefuseMissingData, "data of the source is missing: %s", missing[0]))
@@ -392,6 +393,7 @@ func (s *source) newOption(c *candidate, dst *destination) option {
 func compareOptions(a, b *option) int {
 	return cmp.Or(
 		compareFalseFirst(a.dst.Companions == 0, b.dst.Companions == 0),
+		compareFalseFirst(a.losesBackup(), b.losesBackup()),
 		compareFalseFirst(a.lacksCPUs(), b.lacksCPUs()),
 		compareFalseFirst(a.EvenGain > 0, b.EvenGain > 0), cmp.Compare(b.worth, a.worth),
 		cmp.Compare(a.DestP90, b.DestP90), cmp.Compare(a.To, b.To), cmp.Compare(a.VM, b.VM))

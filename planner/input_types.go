@@ -162,6 +162,10 @@ type VM struct {
 	Policy  VMPolicy         `json:"policy"`
 	History MigrationHistory `json:"history"`
 	Home    Home             `json:"home,omitzero"`
+	// Alias is a further name by which rules name it, and which other guests share.
+	Alias string `json:"alias,omitempty"`
+	// Backup is nil unless its backups would end on some hosts.
+	Backup *BackupCoverage `json:"backup,omitempty"`
 	// ZoneRival names a VM on another host of this zone because of which this one has to leave the
 	// zone; empty: there is none.
 	ZoneRival string `json:"zone_rival,omitempty"`
@@ -225,6 +229,7 @@ type FarDemand struct {
 type Need struct {
 	VM      VMID    `json:"vm"`
 	Name    string  `json:"name"`
+	Alias   string  `json:"alias,omitempty"` // as in VM
 	From    HostID  `json:"from"`
 	Memory  MiB     `json:"memory_mib"`
 	VCPUs   int     `json:"vcpus,omitempty"`

@@ -96,7 +96,7 @@ func NeedOf(vm VM, src Host) Need {
 // the destination must know it.
 func nearNeedOf(vm *VM, src *Host) Need {
 	n := Need{
-		VM: vm.ID, Name: vm.Name, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
+		VM: vm.ID, Name: vm.Name, Alias: vm.Alias, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
 		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools,
 		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
 		Pin: vm.Policy.Pin, Affinity: vm.Policy.Affinity, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
@@ -136,7 +136,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	o := Offer{
 		Host: h.ID, Name: h.Name, Zone: h.Zone, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
 		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners), Method: need.Method,
-		PreferenceScore: h.preferenceScore(need.VM, need.Name, need.PreferNear, need.PreferApart),
+		PreferenceScore: h.preferenceScore(need.ruleNames(), need.PreferNear, need.PreferApart),
 		CPUs:            cmp.Or(h.CPUs, int(math.Ceil(finiteOrZero(float64(h.Capacity.CPU))))), Companions: h.countCompanions(&need),
 	}
 	if missing := h.missingData(); len(missing) > 0 { // without data, other reasons would be guesses

@@ -58,18 +58,18 @@ func (p *Policy) CrowdingPrice(share float64) CoreSeconds {
 
 // Excludes says whether two VMs must not share a host.
 func (n *Need) Excludes(o *Need) bool {
-	return excludeEachOther(n.AntiAffinity, o.AntiAffinity, n.VM, n.Name, o.VM, o.Name)
+	return excludeEachOther(n.AntiAffinity, o.AntiAffinity, n.ruleNames(), o.ruleNames())
 }
 
 // StaysWith says whether one of two VMs must stay with the other.
 func (n *Need) StaysWith(o *Need) bool {
-	return listContainsVM(n.Affinity, o.VM, o.Name) || listContainsVM(o.Affinity, n.VM, n.Name)
+	return listContainsVM(n.Affinity, o.ruleNames()) || listContainsVM(o.Affinity, n.ruleNames())
 }
 
 // PreferenceFor is 1 if two VMs should share a host, -1 if they should not, else 0.
 func (n *Need) PreferenceFor(o *Need) int {
-	return boolToInt(excludeEachOther(n.PreferNear, o.PreferNear, n.VM, n.Name, o.VM, o.Name)) -
-		boolToInt(excludeEachOther(n.PreferApart, o.PreferApart, n.VM, n.Name, o.VM, o.Name))
+	return boolToInt(excludeEachOther(n.PreferNear, o.PreferNear, n.ruleNames(), o.ruleNames())) -
+		boolToInt(excludeEachOther(n.PreferApart, o.PreferApart, n.ruleNames(), o.ruleNames()))
 }
 
 // PreferenceForHost is 1 for a host on which the VM should run, -1 where it should not, else 0.

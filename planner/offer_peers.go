@@ -163,6 +163,7 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 		}
 		out = append(out, compatibilityRefusals(cpuModel, peer.CPUModel, vm.Pools, peer.Pools, vm.Networks, peer.Networks, false)...)
 		out = append(out, hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, peer.location())...)
+		out = append(out, r.h.backupRefusals(vm, peer.location())...)
 		out = append(out, r.h.Learned.restOf(vm.ID, peer.ID, r.now, r.p)...)
 		ago := max(0, r.now.Sub(vm.History.LastMoved))
 		if left := r.wishes.returnAfter - ago; left > 0 && vm.History.LastFrom == peer.ID && c.duty == "" {

@@ -49,6 +49,7 @@ const (
 	RefuseQuietHours   RefusalKind = "quiet-hours"    // the host has quiet hours
 	RefuseMode         RefusalKind = "mode"           // the mode leaves the migration to an operator
 	RefuseFailover     RefusalKind = "failover"       // the cluster would lose N+1
+	RefuseBackup       RefusalKind = "backup"         // no backup job would cover the VM there
 )
 
 // RefusalKinds returns all kinds, in the order above.
@@ -60,7 +61,7 @@ func RefusalKinds() []RefusalKind {
 		RefuseAffinity, RefuseAntiAffinity, RefuseCooldown, RefuseReturn, RefuseBackoff, RefuseBusy,
 		RefuseUnmovable, RefuseNoGuard, RefuseConcurrency, RefuseDistance, RefuseNoConverge,
 		RefuseBlackout, RefuseGain, RefuseRejected, RefusePaused, RefuseNoPlace, RefuseQuietHours,
-		RefuseMode, RefuseFailover,
+		RefuseMode, RefuseFailover, RefuseBackup,
 	}
 }
 

@@ -71,21 +71,21 @@ func hostPreference(rules []HostRule, at location) int {
 // preferenceScore counts the VMs of the host, with leases and incoming ones, that a VM
 // should run near to, less those that it should run apart from. It is enough if one of the
 // two VMs names the other, or if both name the same "group:LABEL".
-func (h *Host) preferenceScore(id VMID, name string, near, apart []string) int {
+func (h *Host) preferenceScore(vm ruleNames, near, apart []string) int {
 	n := 0
-	count := func(oID VMID, oName string, oNear, oApart []string) {
-		if oID != id {
-			n += boolToInt(excludeEachOther(near, oNear, id, name, oID, oName)) - boolToInt(excludeEachOther(apart, oApart, id, name, oID, oName))
+	count := func(other ruleNames, oNear, oApart []string) {
+		if other.id != vm.id {
+			n += boolToInt(excludeEachOther(near, oNear, vm, other)) - boolToInt(excludeEachOther(apart, oApart, vm, other))
 		}
 	}
 	for i := range h.VMs {
 		o := &h.VMs[i]
 		if !slices.Contains(h.Outgoing, o.ID) {
-			count(o.ID, o.Name, o.Policy.PreferNear, o.Policy.PreferApart)
+			count(o.ruleNames(), o.Policy.PreferNear, o.Policy.PreferApart)
 		}
 	}
 	for _, o := range h.pendingNeeds() {
-		count(o.VM, o.Name, o.PreferNear, o.PreferApart)
+		count(o.ruleNames(), o.PreferNear, o.PreferApart)
 	}
 	return n
 }
@@ -95,12 +95,12 @@ func (h *Host) preferenceScore(id VMID, name string, near, apart []string) int {
 func (h *Host) antiAffinityConflict(need *Need) string {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		if excludeEachOther(need.AntiAffinity, vm.Policy.AntiAffinity, need.VM, need.Name, vm.ID, vm.Name) {
+		if excludeEachOther(need.AntiAffinity, vm.Policy.AntiAffinity, need.ruleNames(), vm.ruleNames()) {
 			return vm.displayName()
 		}
 	}
 	for _, n := range h.pendingNeeds() {
-		if excludeEachOther(need.AntiAffinity, n.AntiAffinity, need.VM, need.Name, n.VM, n.Name) {
+		if excludeEachOther(need.AntiAffinity, n.AntiAffinity, need.ruleNames(), n.ruleNames()) {
 			return fmt.Sprintf("%s, which is arriving there", n.displayName())
 		}
 	}
@@ -112,8 +112,8 @@ const groupPrefix = "group:"
 
 // excludeEachOther says whether one of two VMs is named in the other's list, or both lists
 // have a group in common.
-func excludeEachOther(a, b []string, aID VMID, aName string, bID VMID, bName string) bool {
-	if listContainsVM(a, bID, bName) || listContainsVM(b, aID, aName) {
+func excludeEachOther(a, b []string, aNames, bNames ruleNames) bool {
+	if listContainsVM(a, bNames) || listContainsVM(b, aNames) {
 		return true
 	}
 	return slices.ContainsFunc(a, func(g string) bool {
@@ -122,17 +122,26 @@ func excludeEachOther(a, b []string, aID VMID, aName string, bID VMID, bName str
 	})
 }
 
-// listContainsVM says whether a list has the ID or the name of a VM, in any case.
-func listContainsVM(list []string, id VMID, name string) bool {
+// ruleNames are the words by which rules name a VM.
+type ruleNames struct {
+	id          VMID
+	name, alias string
+}
+
+func (vm *VM) ruleNames() ruleNames  { return ruleNames{vm.ID, vm.Name, vm.Alias} }
+func (n *Need) ruleNames() ruleNames { return ruleNames{n.VM, n.Name, n.Alias} }
+
+// listContainsVM says whether a list has the ID or a name of a VM, in any case.
+func listContainsVM(list []string, vm ruleNames) bool {
 	if len(list) == 0 {
 		return false
 	}
-	if containsFold(list, string(id)) || name != "" && containsFold(list, name) {
+	if containsFold(list, string(vm.id)) || vm.name != "" && containsFold(list, vm.name) || vm.alias != "" && containsFold(list, vm.alias) {
 		return true
 	}
 	// A name with commas in it was read as a list.
-	return strings.Contains(name, ",") &&
-		!slices.ContainsFunc(strings.Split(name, ","), func(part string) bool { return !containsFold(list, strings.TrimSpace(part)) })
+	return strings.Contains(vm.name, ",") &&
+		!slices.ContainsFunc(strings.Split(vm.name, ","), func(part string) bool { return !containsFold(list, strings.TrimSpace(part)) })
 }
 
 func containsFold(list []string, word string) bool {
@@ -142,7 +151,7 @@ func containsFold(list []string, word string) bool {
 // residentsNamed returns the entries of list that name a VM of this host.
 func (h *Host) residentsNamed(list []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(want string) bool {
-		return !slices.ContainsFunc(h.VMs, func(vm VM) bool { return listContainsVM([]string{want}, vm.ID, vm.Name) })
+		return !slices.ContainsFunc(h.VMs, func(vm VM) bool { return listContainsVM([]string{want}, vm.ruleNames()) })
 	})
 }
 

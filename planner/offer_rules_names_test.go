@@ -23,7 +23,7 @@ func TestRulesMatchNamesAsPeopleWriteThem(t *testing.T) {
 		{[]string{"group:Web"}, []string{"group:web"}, "db2", true},
 		{[]string{"db"}, nil, "db2", false},
 	} {
-		if got := excludeEachOther(c.a, c.b, "x", "db1", "abcdef00-01", c.name); got != c.want {
+		if got := excludeEachOther(c.a, c.b, ruleNames{id: "x", name: "db1"}, ruleNames{id: "abcdef00-01", name: c.name}); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -281,7 +281,7 @@ func TestStateIsBoundedAndExpires(t *testing.T) {
 func TestKindsAreClosedAndUnique(t *testing.T) {
 	kinds := RefusalKinds()
 	slices.Sort(kinds)
-	if n := len(slices.Compact(slices.Clone(kinds))); n != len(kinds) || n != 37 {
-		t.Errorf("%d kinds, %d distinct, want 37", len(kinds), n)
+	if n := len(slices.Compact(slices.Clone(kinds))); n != len(kinds) || n != 38 {
+		t.Errorf("%d kinds, %d distinct, want 38", len(kinds), n)
 	}
 }

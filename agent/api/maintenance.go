@@ -68,6 +68,8 @@ type DrainMove struct {
 	// Method is "offline" or "restart" for a guest that does not migrate live.
 	Method string `json:"method,omitempty" schema:"enum: [offline, restart]"`
 	Note   string `json:"note,omitempty"` // side effects of the migration
+	// BackupLoss says that no job would back the guest up at its destination. Note includes it.
+	BackupLoss string `json:"backup_loss,omitempty"`
 }
 
 // DrainWindow is what to expect on the hosts that get the VMs.

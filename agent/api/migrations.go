@@ -67,6 +67,8 @@ type Migration struct {
 	Effect *Outcome `json:"effect"`
 	// Summary is the reason as in Decision.Summary, without the planner's arithmetic.
 	Summary string `json:"summary,omitempty"`
+	// BackupLoss says that no job backs the guest up at the destination, unlike at the source. Only the source has it.
+	BackupLoss string `json:"backup_loss,omitempty"`
 }
 
 // MigrateRequest asks for a VM to be moved. If To is empty, the agent chooses the host.
@@ -95,6 +97,8 @@ type MigrateReply struct {
 	CopyS *float64 `json:"predicted_copy_s"`
 	// Unchecked says what the destination could not check of the VM's storage and networks.
 	Unchecked string `json:"unchecked,omitempty"`
+	// BackupLoss says that no job backs the guest up at the destination, unlike here.
+	BackupLoss string `json:"backup_loss,omitempty"`
 }
 
 // Destinations says where a VM could go now. Obstacles keep it on its host.
@@ -115,6 +119,8 @@ type Destination struct {
 	Obstacles []Obstacle `json:"obstacles"`
 	// Unchecked says what the host could not check of the VM's storage and networks.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// BackupLoss says that no job would back the guest up there, unlike here.
+	BackupLoss string `json:"backup_loss,omitempty"`
 }
 
 // Obstacle is a reason why a VM cannot move, and what to do about it.

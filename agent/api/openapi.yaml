@@ -2404,6 +2404,9 @@ components:
           items:
             type: string
           type: array
+        backup_loss:
+          description: backup_loss says that no job would back the guest up there, unlike here.
+          type: string
       required:
       - host
       - accepts
@@ -2630,6 +2633,9 @@ components:
           type: string
         note:
           description: side effects of the migration
+          type: string
+        backup_loss:
+          description: backup_loss says that no job would back the guest up at its destination. note includes it.
           type: string
       required:
       - vm
@@ -3879,6 +3885,9 @@ components:
         unchecked:
           description: unchecked says what the destination could not check of the VM's storage and networks.
           type: string
+        backup_loss:
+          description: backup_loss says that no job backs the guest up at the destination, unlike here.
+          type: string
       required:
       - vm
       - attempt
@@ -4003,6 +4012,9 @@ components:
           nullable: true
         summary:
           description: summary is the reason as in Decision.summary, without the planner's arithmetic.
+          type: string
+        backup_loss:
+          description: backup_loss says that no job backs the guest up at the destination, unlike at the source. Only the source has it.
           type: string
       required:
       - id
@@ -6406,6 +6418,9 @@ components:
           type: array
         problem:
           description: what is not understood; such a VM does not move
+          type: string
+        alias:
+          description: alias is the configured name, if other guests on the host have it too.
           type: string
       required:
       - vm

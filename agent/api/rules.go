@@ -46,6 +46,8 @@ type VMRules struct {
 	Name    string `json:"name"`
 	Rules   []Rule `json:"rules"`
 	Problem string `json:"problem,omitempty"` // what is not understood; such a VM does not move
+	// Alias is the configured name, if other guests on the host have it too.
+	Alias string `json:"alias,omitempty"`
 }
 
 // The states of a CheckedRule.

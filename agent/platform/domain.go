@@ -70,6 +70,10 @@ type Domain struct {
 	Metadata       Metadata
 	// Reference is how a manager's API names the VM.
 	Reference string
+	// Alias is the configured name, if Name differs from it because another guest has the same.
+	Alias string
+	// Backup is nil unless the guest's backups would end on some hosts.
+	Backup *BackupCoverage
 	// Cgroup is the name of the VM's own cgroup, without those above it; "": it has libvirt's, or none.
 	Cgroup string
 	// Held is what the planner waits for before it moves the VM. A drain and an operator do not.
@@ -95,6 +99,12 @@ type Domain struct {
 	// host, when they were last looked at. Otherwise UnlockedReason says why.
 	DisksLocked    bool
 	UnlockedReason string
+}
+
+// BackupCoverage says where a guest is backed up.
+type BackupCoverage struct {
+	Job   string   // backs it up on this host
+	Hosts []string // on which any job would
 }
 
 // Block keeps the VM from being moved. The first reason stays.

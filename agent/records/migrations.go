@@ -35,6 +35,8 @@ type Migration struct {
 	api.Migration
 	PredictedCopy     time.Duration `json:"predicted_copy_ns"`
 	PredictedBlackout time.Duration `json:"predicted_blackout_ns"`
+
+	backup *planner.BackupCoverage // of the guest, when it was to leave
 }
 
 // Migrations keeps the migrations of this host: the latest in memory, all in the store. Make
@@ -70,7 +72,7 @@ func LoadMigrations(s Store) (*Migrations, error) {
 // Expect notes why a migration is about to start and what the planner predicts.
 func (l *Migrations) Expect(vm planner.VM, d planner.Decision, cause string) {
 	m := Migration{Migration: api.Migration{VM: string(vm.ID), VMName: vm.Name, Cause: cause, DecisionID: ShortID(d.ID)}}
-	m.Method = string(vm.Method)
+	m.Method, m.backup = string(vm.Method), vm.Backup
 	m.Purpose = api.Purpose(d.MigrationCause())
 	if e := d.Evaluation; e != nil {
 		m.PredictedCopy, m.PredictedBlackout = e.Cost.CopyTime, e.Cost.Blackout
@@ -115,6 +117,9 @@ func (l *Migrations) Update(u migration.Update, names Names) Migration {
 	} else {
 		m.From, m.To = names.Peer, names.Self
 	}
+	if m.backup != nil {
+		m.BackupLoss = m.backup.DescribeLoss(m.To)
+	}
 	if m.VMName == "" { // the agent had just started
 		m.VMName = cmp.Or(names.VM, l.earlierName(m.VM))
 	}
@@ -141,6 +146,7 @@ func (m *Migration) setResult(r *migration.Result, now time.Time) {
 		m.NegotiateMS = api.Milliseconds(r.NegotiationTime)
 	}
 	if r.Outcome != negotiate.OutcomeMoved {
+		m.BackupLoss = ""
 		for _, c := range r.Refused {
 			m.Reason = fmt.Sprintf("%s; %s: %s %s", m.Reason, c.Host, c.Refusal.Kind, c.Refusal.Text)
 		}

@@ -39,7 +39,7 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	need.AllowAnyTraffic()
 	for _, o := range s.opts.Cluster.Probe(ctx, need, alive) {
 		out.Hosts = append(out.Hosts, api.Destination{Host: s.hostName(o.Host), Accepts: len(o.Refusals) == 0,
-			Obstacles: newObstacles(o.Refusals), Unchecked: o.Unchecked})
+			Obstacles: newObstacles(o.Refusals), Unchecked: o.Unchecked, BackupLoss: vm.Backup.DescribeLoss(s.hostName(o.Host))})
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.Destination) int { return natural.Compare(a.Host, b.Host) })
 	return out, nil

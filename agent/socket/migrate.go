@@ -130,6 +130,7 @@ func (s *Source) refreshDevices(vm planner.VM, dom *platform.Domain) planner.VM 
 	vm.Pools = current.Pools
 	vm.Networks = current.Networks
 	vm.Hardware = current.Hardware
+	vm.Backup = current.Backup
 	return vm
 }
 
@@ -163,13 +164,18 @@ func (s *Source) startMigration(ctx context.Context, vm planner.VM, accepted []p
 		}
 		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: no host accepts it: %s", vm.Name, api.ErrConflict, strings.Join(refusals, "; "))
 	}
+	losesBackup := func(id planner.HostID) bool { return vm.Backup.IsLostOn(s.hostName(id)) }
+	if covered := slices.DeleteFunc(slices.Clone(accepted), losesBackup); len(covered) > 0 {
+		accepted = covered
+	}
 	if err := s.opts.StartMigration(ctx, vm, accepted); err != nil {
 		return api.MigrateReply{}, fmt.Errorf("%w: %w", api.ErrConflict, err)
 	}
 	m, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
 	forecast := planner.PredictCopy(vm, s.opts.View().Host.Learned, accepted[0], s.opts.Policy())
 	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]), Method: string(vm.Method),
-		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime), Unchecked: joinUnchecked(offers, accepted[0])}, nil
+		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime), Unchecked: joinUnchecked(offers, accepted[0]),
+		BackupLoss: vm.Backup.DescribeLoss(s.hostName(accepted[0]))}, nil
 }
 
 func joinUnchecked(offers []planner.Offer, host planner.HostID) string {

@@ -22,7 +22,7 @@ func (s *Source) Rules() []api.VMRules {
 	out := make([]api.VMRules, len(list))
 	for i := range list {
 		dom := &list[i].Domain
-		out[i] = api.VMRules{VM: dom.ID, Name: dom.Name, Rules: rules.List(&dom.Metadata), Problem: dom.Metadata.RulesProblem}
+		out[i] = api.VMRules{VM: dom.ID, Name: dom.Name, Alias: dom.Alias, Rules: rules.List(&dom.Metadata), Problem: dom.Metadata.RulesProblem}
 	}
 	return out
 }

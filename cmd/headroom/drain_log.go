@@ -52,7 +52,7 @@ func (l *drainLog) writeMigrations(ctx context.Context, since *time.Time) {
 		case m.Role != "source" || m.To == "":
 			continue
 		case hasSucceeded(&m):
-			state = "migrated"
+			state = joinNotes("migrated", m.BackupLoss)
 		case m.Ended != nil:
 			state = migrationState(m) + ": " + m.Reason
 		}

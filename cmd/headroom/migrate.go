@@ -102,6 +102,9 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 	if r.Unchecked != "" {
 		cli.WriteRow(c.errOut, fmt.Sprintf("warning: on %s, %s", r.To, r.Unchecked))
 	}
+	if r.BackupLoss != "" {
+		cli.WriteRow(c.errOut, "warning: "+r.BackupLoss)
+	}
 	if !c.wait {
 		return c.printResult(r, func(w *tabwriter.Writer) { c.writeStarted(w, args[0], r) })
 	}

@@ -211,6 +211,7 @@ type option struct {
 	preferences int     // fulfilled, less those broken
 	lacksCPUs   bool
 	breaksRule  bool // which a forced drain suspends
+	losesBackup bool
 }
 
 // addCosts returns what it costs to put VMs of some demand on a host, by the terms of the planner that do not
@@ -237,10 +238,12 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 	return o
 }
 
-// compareOptions puts the better host first. One that is to be drained is the last choice but for a broken rule.
+// compareOptions puts the better host first. One that is to be drained is the last choice but for a broken rule
+// or a lost backup.
 func compareOptions(a, b option) int {
 	return cmp.Or(
 		compareTrueFirst(b.breaksRule, a.breaksRule),
+		compareTrueFirst(b.losesBackup, a.losesBackup),
 		compareTrueFirst(a.Absence == nil, b.Absence == nil),
 		compareTrueFirst(b.lacksCPUs, a.lacksCPUs),
 		cmp.Compare(a.cost, b.cost), cmp.Compare(b.free[0], a.free[0]))

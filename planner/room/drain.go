@@ -52,6 +52,8 @@ type DrainPlan struct {
 	to   map[planner.VMID]planner.HostID // also for the VMs of earlier drains
 	// announced has the rules that this plan, or one that it keeps to, has said it gives up.
 	announced concession
+	// backedUp has the VMs that it keeps within a limited backup coverage.
+	backedUp []planner.VMID
 }
 
 // DrainTerms is what a drain has announced, and keeps to after a restart of its agent.
@@ -200,9 +202,9 @@ func (d *drain) packWithConcessions() (best *packing) {
 			continue
 		}
 		units := slices.Concat(d.prior, d.listUnits(step))
-		p := d.empty.packUnits(slices.Concat(units, d.later))
+		p := d.packKeepingBackups(d.empty, slices.Concat(units, d.later))
 		if len(d.later) > 0 && d.countLeftOut(p) > 0 { // it leaves their room only if that costs it nothing
-			if alone := d.empty.packUnits(units); d.countLeftOut(alone) < d.countLeftOut(p) {
+			if alone := d.packKeepingBackups(d.empty, units); d.countLeftOut(alone) < d.countLeftOut(p) {
 				p = alone
 			}
 		}
@@ -236,7 +238,7 @@ func (d *drain) addOfflineGuests(live *packing) *packing {
 			staying = append(staying, &u)
 		}
 	}
-	all := live.cloneEmpty().packUnits(append(joinByAffinity(leaving), staying...))
+	all := d.packKeepingBackups(live.cloneEmpty(), append(joinByAffinity(leaving), staying...))
 	all.units = slices.Concat(live.units, all.units)
 	maps.Copy(all.to, live.to)
 	for report, h := range live.changed {
@@ -297,6 +299,7 @@ func (d *drain) planMigrations(p *packing) DrainPlan {
 	for i := range plan.Moves {
 		if m := &plan.Moves[i]; m.To != "" {
 			m.Note = d.describeConcessions(p, m, &plan.announced)
+			d.noteBackup(&plan, m)
 		}
 	}
 	return plan

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -97,7 +98,10 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 		return "must stay with " + u.companion.Name
 	}
 	if u.isOptional {
-		return u.whyHarmful(h)
+		return cmp.Or(u.describeBackupLoss(h), u.whyHarmful(h))
+	}
+	if u.keepsBackup {
+		return u.describeBackupLoss(h)
 	}
 	return ""
 }

@@ -122,6 +122,7 @@ func (p *packing) weighTakers(u *unit) (options []option) {
 		}
 		o := p.addCosts(h, u.needs, added, &u.demand)
 		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findAntiAffineVM(n, u.from, h) != "" })
+		o.losesBackup = u.describeBackupLoss(h) != ""
 		options = append(options, o)
 	}
 	return options
@@ -178,6 +179,8 @@ type Move struct {
 	IsTied bool
 	// Note says which rule a drain gives up for this move; empty: none.
 	Note string
+	// BackupLoss says that a drain takes the VM out of its backup job; empty: it does not.
+	BackupLoss string
 	// WhyChanged says why the VM goes to another host than in an earlier plan; empty: it does not.
 	WhyChanged string
 }

@@ -190,6 +190,9 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		vm.Need, vm.Stays = Outline(&vm.Need), CutText(vm.Stays, maxText)
 		vm.DrainStays, vm.DrainWaits = CutText(vm.DrainStays, maxText), CutText(vm.DrainWaits, maxText)
 		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
+		if vm.Backup != nil {
+			vm.Backup.Hosts = lists.First(vm.Backup.Hosts, maxRules)
+		}
 		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
 	}
 	s.StaysOn = CutText(s.StaysOn, maxText)

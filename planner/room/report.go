@@ -75,6 +75,8 @@ type VM struct {
 	DrainWaits string `json:"drain_waits,omitempty"`
 	// Home is the host that it has left in a drain, or its own if it has returned; empty: none is known.
 	Home planner.HostID `json:"home,omitempty"`
+	// Backup is as in planner.VM.
+	Backup *planner.BackupCoverage `json:"backup,omitempty"`
 	// Devices is nil unless it was asked for.
 	Devices *Devices `json:"devices,omitempty"`
 	// Arrives says that the VM is still on another host.
@@ -180,7 +182,7 @@ func (s *Sheet) closeIfExhausted(h *planner.Host) {
 
 func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
 	out := VM{Need: OutlineVM(vm), Stays: whyNoFailover(vm), Assumed: vm.Assumed != "" || vm.Suspended,
-		Days: len(d[risk.CPU].History) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm)}
+		Days: len(d[risk.CPU].History) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm), Backup: vm.Backup}
 	empty := s.newLoad(risk.Demand{})
 	for r := risk.Memory; r < risk.Resources; r++ {
 		if !empty.IsLimited(r) {
@@ -215,7 +217,7 @@ func describeArrival(n *planner.Need, now time.Time) VM {
 
 // NewOfflineVM describes a guest that does not migrate live, for the sheet from which its host plans a drain.
 func NewOfflineVM(guest *planner.VM, now time.Time) VM {
-	out := VM{Need: OutlineVM(guest), Home: guest.Home.Host, Devices: DevicesOf(guest)}
+	out := VM{Need: OutlineVM(guest), Home: guest.Home.Host, Devices: DevicesOf(guest), Backup: guest.Backup}
 	out.Devices.CPUModel = ""
 	out.Need.Profile = planner.NewProfile(now, risk.Demand{risk.CPU: constantSeries(0)})
 	return out
@@ -242,7 +244,7 @@ func (vm *VM) NewDrainHold() Hold {
 
 // OutlineVM returns the Outline of what a VM needs.
 func OutlineVM(vm *planner.VM) planner.Need {
-	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Method: vm.Method,
+	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Alias: vm.Alias, Method: vm.Method,
 		VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
 		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
 	return Outline(&n)
@@ -255,6 +257,7 @@ const maxRules = 256
 func Outline(n *planner.Need) planner.Need {
 	return planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
 		Occupied:    n.Occupied,
+		Alias:       CutText(n.Alias, maxText),
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
 		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,
 		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules),

@@ -36,6 +36,9 @@ func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p plann
 	source.TrafficLimits, home.TrafficLimits = planner.Traffic{}, planner.Traffic{}
 	e := planner.EvaluateMigration(*vm, source, home, p)
 	out := slices.DeleteFunc(e.Refusals, func(r planner.Refusal) bool {
+		if r.Kind == planner.RefuseBackup { // at home it has the backups that it had before the drain
+			return IsAwayFrom(vm, offer.Host)
+		}
 		return r.Kind == planner.RefuseGain || r.Kind == planner.RefuseCooldown && !planner.CauseReturn.Restrictions().Cooldown
 	})
 	if len(out) == 0 && !(e.Gain >= -p.Price()) {

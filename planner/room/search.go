@@ -78,12 +78,14 @@ func (s *search) placeAll(units []*unit) bool {
 	return false
 }
 
-// sortTakers returns the hosts for a unit in the order in which they are tried: that of its earlier plan, and
-// then the tightest.
+// sortTakers returns the hosts for a unit in the order in which they are tried: that of its earlier plan, those
+// that back it up, and then the tightest.
 func (s *search) sortTakers(u *unit) []int {
 	return slices.SortedStableFunc(slices.Values(s.takers[u]), func(i, k int) int {
 		a, b := s.hosts[i], s.hosts[k]
-		return cmp.Or(compareTrueFirst(a.ID == u.planned, b.ID == u.planned), compareTrueFirst(a.Absence == nil, b.Absence == nil),
+		return cmp.Or(compareTrueFirst(a.ID == u.planned, b.ID == u.planned),
+			compareTrueFirst(u.describeBackupLoss(a) == "", u.describeBackupLoss(b) == ""),
+			compareTrueFirst(a.Absence == nil, b.Absence == nil),
 			cmp.Compare(a.free[0], b.free[0]))
 	})
 }

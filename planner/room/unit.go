@@ -25,6 +25,8 @@ type unit struct {
 	mayShare bool
 	// isOptional keeps it from the hosts on which something would get worse: see whyHarmful.
 	isOptional bool
+	// keepsBackup keeps it from the hosts on which its backups would end.
+	keepsBackup bool
 	// companion is a VM on another host that it must stay with; nil: there is none.
 	companion *planner.Need
 	// planned is where an earlier plan has sent it. It goes there if it can, and else to its home.

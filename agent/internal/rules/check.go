@@ -58,6 +58,9 @@ func newCluster(hosts []Host) *cluster {
 			for _, key := range []string{strings.ToLower(vm.Name), strings.ToLower(vm.VM)} {
 				c.vms[key] = append(c.vms[key], vm)
 			}
+			if alias := strings.ToLower(vm.Alias); alias != "" {
+				c.vms[alias] = append(c.vms[alias], vm)
+			}
 			for _, r := range vm.Rules {
 				if r.Value = strings.ToLower(r.Value); isGroupName(r.Value) {
 					c.groups[r] = append(c.groups[r], vm)
@@ -159,7 +162,10 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 	case len(others) == 0:
 		return api.RuleUnmatched, c.whyNoVM(r.Value, isGroup, len(named) > 0)
 	case !isGroup && slices.ContainsFunc(others, func(o placed) bool { return o.VM != others[0].VM }):
-		return api.RuleUnmatched, fmt.Sprintf("it matches %d VMs: give the UUID of one", len(others))
+		note = fmt.Sprintf("it matches %d VMs; to name only one, give its UUID", len(others))
+		if r.Kind == "affinity" && slices.ContainsFunc(others, func(o placed) bool { return o.host == vm.host }) {
+			return api.RuleHolds, note
+		}
 	}
 	for _, o := range others {
 		if together := o.host == vm.host; r.Kind == "anti-affinity" && together {
@@ -171,7 +177,7 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 			return api.RuleBroken, o.Name + " runs in zone " + zone + " too, on " + o.host.Name
 		}
 	}
-	return api.RuleHolds, ""
+	return api.RuleHolds, note
 }
 
 func (c *cluster) whyNoVM(word string, isGroup, isSelf bool) string {

@@ -25,7 +25,10 @@ func TestCheck(t *testing.T) {
 		"anti-affinity ID-WEB must":    "broken web runs on hv1 too",
 		"anti-affinity bd2 must":       "unmatched no running VM has this name; did you mean db2?",
 		"anti-affinity db1 must":       "unmatched it names the VM itself",
-		"anti-affinity twin must":      "unmatched it matches 2 VMs",
+		"anti-affinity twin must":      "holds it matches 2 VMs",
+		"affinity twin must":           "broken Twin runs on hv2",
+		"anti-affinity mail must":      "broken mail-101 runs on hv1 too",
+		"affinity mail must":           "holds it matches 2 VMs",
 		"anti-affinity group:G must":   "broken web runs on hv1 too",
 		"anti-affinity group:h must":   "unmatched no other running VM",
 		"affinity group:g must":        "unmatched groups count",
@@ -42,6 +45,7 @@ func TestCheck(t *testing.T) {
 		got := Check([]Host{
 			{ID: "m1", Name: "hv1", VMs: []api.VMRules{
 				{VM: "id-db1", Name: "db1", Rules: parseRules(rules)},
+				{VM: "3", Name: "mail-101", Alias: "mail"}, {VM: "4", Name: "mail-900", Alias: "mail"},
 				{VM: "id-web", Name: "web", Rules: parseRules("anti-affinity group:g must")}}},
 			{ID: "m2", Name: "hv2", VMs: []api.VMRules{{VM: "id-db2", Name: "db2", Problem: "x"}, {VM: "1", Name: "Twin"}, {VM: "2", Name: "TWIN"}}},
 		}, "hv1")

@@ -132,6 +132,8 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 			migration.Note = joinNotes(migration.Note, offlineNotes[vm.Method], describeLimits(vm, h, m.To, p), describeRetry(recent, vm.ID))
 			leaving = append(leaving, planner.DrainStep{VM: m.VM, To: m.To})
 		}
+		migration.BackupLoss = m.BackupLoss
+		migration.Note = joinNotes(migration.Note, m.BackupLoss)
 		out.Moves, out.Fits = append(out.Moves, migration), out.Fits && migration.To != ""
 	}
 	out.TakesS = d.check.PredictDuration(leaving).Seconds()

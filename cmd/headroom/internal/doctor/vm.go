@@ -37,6 +37,9 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 			findings = append(findings, newOK(h.Host, accepts))
 		}
 		add(h.Host, h.Obstacles)
+		if h.BackupLoss != "" {
+			findings = append(findings, newWarning("", h.BackupLoss, "only a drain or `headroom migrate` moves it there; let the job run on all nodes"))
+		}
 		for _, text := range h.Unchecked {
 			findings = append(findings, newWarning("", text, ""))
 		}
