@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
+	"headroom/agent/internal/safety"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -96,7 +98,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 		c.brokenRules = c.findBrokenRules(ctx)
 	}
 	c.checks++
-	found := slices.Concat(c.brokenRules, c.findContention(now), c.findBlockedRelief(now),
+	found := slices.Concat(c.brokenRules, c.findContention(now), c.findBlockedRelief(now), c.findProtectionGaps(),
 		c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs(), health.FindLowLocalPools(a.describeStorage()))
 	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
 		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
@@ -143,6 +145,17 @@ func (c *hostChecker) findStuckDrain() (found findings) {
 		found.add(health.DrainStuck, fmt.Sprintf("its drain makes no progress; guests left: %d", guests))
 	}
 	c.drainGuests = guests
+	return found
+}
+
+var gapCodes = map[safety.GapKind]health.Code{safety.BackupLost: health.BackupLost, safety.ReplicationBroken: health.ReplicationBroken}
+
+func (c *hostChecker) findProtectionGaps() (found findings) {
+	if reporter, ok := c.a.driver.(driver.ProtectionReporter); ok {
+		for _, gap := range reporter.ListProtectionGaps() {
+			found.addAbout(gapCodes[gap.Kind], gap.Subject, gap.Text)
+		}
+	}
 	return found
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -43,6 +44,12 @@ type Canceller interface {
 type CachingLister interface {
 	// ForgetDomains makes the next calls of Domains and HostInfo ask the platform for its guests. It does not wait.
 	ForgetDomains()
+}
+
+// ProtectionReporter is a Driver whose platform backs guests up or replicates them.
+type ProtectionReporter interface {
+	// ListProtectionGaps returns what the guests of this host lack. It does not wait.
+	ListProtectionGaps() []safety.Gap
 }
 
 // SpaceReporter is a Driver that knows the space in this host's storage pools.

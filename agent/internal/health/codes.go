@@ -36,6 +36,8 @@ const (
 	MetadataLow         Code = "thin_metadata_low"
 	RunwayShort         Code = "runway_short"
 	CephDegraded        Code = "ceph_degraded"
+	BackupLost          Code = "backup_lost"
+	ReplicationBroken   Code = "replication_broken"
 	RuleBroken          Code = "rule_broken"
 	DrainStuck          Code = "drain_stuck"
 	ApprovalWaiting     Code = "approval_waiting"
@@ -118,6 +120,10 @@ var kinds = map[Code]kind{
 	// Ceph is asked once in two checks. Two results must agree, because placement groups are inactive while they peer.
 	CephDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
 		remedy: "run `ceph health detail`, and take no other Ceph host offline until it has recovered"},
+	BackupLost: {severity: api.SeverityWarning, endDelay: 2,
+		remedy: "migrate the guest back, or let a backup job cover it on {host}; if it needs no backup, remove it from that job"},
+	ReplicationBroken: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 2,
+		remedy: "run `pvesr status` on {host}, and repair, enable or delete the job; until it succeeds, its replica does not count for N+1"},
 	RuleBroken: {severity: api.SeverityWarning, beginDelay: 8, endDelay: 1,
 		remedy: "see `headroom rules`, then migrate the VM or change the rule"},
 	DrainStuck: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1,

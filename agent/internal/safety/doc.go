@@ -8,6 +8,8 @@
 //	space      ClaimSpace            CheckFit, Ledger.Reserve
 //	settings   Schema.Classify
 //	run state  StateTable.Check
+//	backups    Protection.Apply
+//	replicas   Protection.CheckReplicaOn
 //
 // A fact that cannot be read refuses the migration. The one exception is ErrUnchecked. Package safetytest has
 // the cases that every driver must pass.

@@ -110,3 +110,11 @@ func (d *Driver) CheckAccess(ctx context.Context, need planner.Need, depth safet
 	verdict.AddUncheckedNetworks(ctx, driver.HardwareOf(&need).Claims, d.manager.FindNetwork)
 	return verdict
 }
+
+// ListProtectionGaps implements driver.ProtectionReporter.
+func (d *Driver) ListProtectionGaps() []safety.Gap {
+	if reporter, ok := d.manager.(driver.ProtectionReporter); ok {
+		return reporter.ListProtectionGaps()
+	}
+	return nil
+}

@@ -39,6 +39,12 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 	switch name := path.Base(r.URL.Path); {
 	case r.Method == http.MethodPost:
 		return `"ours"`
+	case r.URL.Query().Has("typefilter"):
+		return "[]"
+	case name == "backup":
+		return `[{"id":"nightly","pool":"prod"}]`
+	case name == "replication":
+		return `[{"guest":101,"target":"b","last_sync":1}]`
 	case name == "tasks":
 		return fmt.Sprintf(`[%s{"upid":"ours","type":"hamigrate","status":"OK","endtime":%d}]`, tasks, f.requested.Load().Unix())
 	case name == "status":
@@ -79,6 +85,9 @@ func TestPollingUsesOnlyAllowedRoutes(t *testing.T) {
 		// These read the cluster file system, corosync, /proc or the RRD files.
 		`/cluster/(status|resources|options|replication|tasks|config/(nodes|qdevice)|ha/(status/current|rules|groups))`,
 		`/storage`,
+		`/cluster/backup(/\w+/included_volumes)?`,
+		// These read files below /var.
+		`/nodes/a/(replication|tasks(/[^/]+/log)?)`,
 		`/nodes/a/qemu/\d+/(config|migrate|rrddata)`,
 		// These send query-blockstats, but not query-block. pvestatd sends the same commands.
 		`/nodes/a/qemu(/\d+/status/current)?`,

@@ -75,6 +75,7 @@ type Manager struct {
 	storageConfig rest.Cache[[]storage]
 	space         rest.Cache[[]platform.StoragePool]
 	thinPools     thinPoolList
+	protection    protectionFacts
 	statfsCalls   keylock.Set
 	readings      managed.Poller[readings]
 	locator       blockdev.Locator

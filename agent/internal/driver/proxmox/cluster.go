@@ -147,16 +147,6 @@ func (m *Manager) readReplicas(ctx context.Context) (map[string][]string, error)
 	return out, err
 }
 
-// applyReplicas holds a replicated VM to the nodes that have its disks. The check of a migration does not.
-func (c *cluster) applyReplicas(dom *platform.Domain) {
-	targets := c.replicas[vmidOf(dom.Reference)]
-	for _, node := range slices.Sorted(maps.Keys(c.online)) {
-		if targets != nil && node != c.node && !slices.Contains(targets, node) {
-			refuseNode(dom, node, "its disks are replicated, but not to "+node)
-		}
-	}
-}
-
 // whyStaysOn says why this node must not sleep; empty: it may.
 func (c *cluster) whyStaysOn() string {
 	for _, guest := range slices.Sorted(maps.Keys(c.replicas)) {
@@ -203,7 +193,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 			info.Networks = append(info.Networks, name)
 		}
 	}
-	info.Maintenance, info.WhyStaysOn = c.ha.whyClosed(c.node), c.whyStaysOn()
+	info.Maintenance, info.WhyStaysOn = c.ha.whyClosed(c.node), cmp.Or(c.whyStaysOn(), m.whyBackupsNeedNode(&c))
 	info.DrainAdvice = c.ha.adviseDrain(c.node)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"

@@ -42,6 +42,8 @@ type details struct {
 	// problem is why they could not be read. isForbidden says that the token may not migrate the VM.
 	problem     string
 	isForbidden bool
+	// hiddenStorage has a disk of such a VM, and may be local.
+	hiddenStorage string
 	// isOutdated makes Run read them again at once.
 	isOutdated bool
 	hostUse    hostUse
@@ -136,6 +138,9 @@ func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (det
 	if err != nil {
 		d.problem = err.Error()
 	}
+	if d.isForbidden && !isContainer(reference) {
+		d.check.LocalDisks, d.hiddenStorage = m.inferLocalDisks(ctx, d.config)
+	}
 	d.hostUse = m.inspectSettings(reference, &d)
 	return d, err
 }
@@ -205,6 +210,9 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	}
 	if d.isForbidden {
 		dom.AdviseOnly = "the token may not migrate it: give it VM.Migrate, as " + guide + " says"
+	}
+	if isOnCeph := g.usesCeph && !g.usesKernel; d.hiddenStorage != "" && !isOnCeph && !isReplicated {
+		dom.FailoverBlocker = "its storage " + d.hiddenStorage + " may be local: " + grantAudit
 	}
 	d.check.addToDomain(dom, isReplicated)
 	for _, node := range slices.Sorted(maps.Keys(d.check.NotAllowed)) {
@@ -278,6 +286,7 @@ func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
 	var polling sync.WaitGroup
 	defer polling.Wait()
 	polling.Go(func() { m.readings.Run(ctx, a, counterPause, m.fetchReadings) })
+	polling.Go(func() { m.watchGaps(ctx, a) })
 	var refreshed time.Time
 	for wait := idleStep; driver.Sleep(ctx, wait); {
 		c, _ := m.cluster.Last()

@@ -112,6 +112,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.refreshProtection(ctx, scheduleAge)
 	guests := list.running
 	names, interfaces := nameGuests(guests), listInterfaces()
 	out := make([]platform.Domain, len(guests))
@@ -182,15 +183,26 @@ func nameGuests(guests []guest) map[string]string {
 	return names
 }
 
+// addAlias lets rules name a guest by its configured name, if nameGuests has added the vmid to that.
+func (g *guest) addAlias(dom *platform.Domain) {
+	if dom.Name == string(g.Name+"-"+g.VMID) {
+		dom.Alias = string(g.Name)
+	}
+}
+
 // ForgetDomains drops the list of VMs, and the cluster's resources with the containers.
 func (m *Manager) ForgetDomains() {
 	m.list.Forget()
 	m.cluster.Forget()
 	m.voters.Forget()
+	m.protection.forget()
 }
 
 // Lookup asks for the status and the details of a VM of the last list.
 func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
+	if c, _ := m.cluster.Last(); c.node != "" {
+		m.refreshProtection(ctx, freshProtection)
+	}
 	list, _ := m.list.Last()
 	guests := list.running
 	i := slices.IndexFunc(guests, func(g guest) bool { return g.id == id })
@@ -253,8 +265,8 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 	written := readTags(string(g.Tags))
 	c.applyHA(&dom, written)
 	managed.ReadRules(&dom, written)
-	m.detailsOf(g.id).addToDomain(&dom, g, c.replicas[vmid] != nil)
-	c.applyReplicas(&dom)
+	m.applyProtection(c, &dom, g, m.detailsOf(g.id))
+	g.addAlias(&dom)
 	if m.hasStaleLock(g) {
 		dom.Job = "" // waiting would not help
 	}

@@ -32,8 +32,12 @@ func (m *Manager) CheckMigration(ctx context.Context, vmid, node string) error {
 		return err
 	}
 	m.hasConntrack.Store(node, check.HasConntrack != 0 && there.HasConntrack != 0)
+	protection, err := m.checkProtection(ctx, &c, vmid, node, false)
+	if err != nil {
+		return err
+	}
 	dom := platform.Domain{Migratable: true}
-	check.addToDomain(&dom, c.replicas[vmid] != nil)
+	check.addToDomain(&dom, protection.HasReplica())
 	switch {
 	case check.Running == 0:
 		return errors.New("the VM does not run")
@@ -130,8 +134,8 @@ func (m *Manager) StartMigration(ctx context.Context, o managed.Request) (string
 
 // copiesDisks reports whether a move sends disks, or their changes since the last replication.
 func (m *Manager) copiesDisks(o managed.Request) bool {
-	c, _ := m.cluster.Last()
-	return o.WithDisks || c.replicas[o.Reference] != nil
+	replicas, _ := m.replicas.Last()
+	return o.WithDisks || replicas[o.Reference] != nil
 }
 
 // CancelMigration stops a task.

@@ -122,7 +122,7 @@ func TestStateOfTheFirewallGoesOnlyToNodesThatTakeIt(t *testing.T) {
 
 func TestReplicatedDiskIsAtItsReplicas(t *testing.T) {
 	const disk = `{"volid":"zfs:vm-100-disk-0","size":536870912000,"replicate":1}`
-	api := answers{"replication": `[{"guest":100,"target":"b"}]`, "migrate": `{"running":1,"local_disks":[` + disk + `]}`}
+	api := answers{"replication": `[{"guest":100,"target":"b","last_sync":1}]`, "migrate": `{"running":1,"local_disks":[` + disk + `]}`}
 	m := newNode(t, api)
 	dom := readFirst(t, m)
 	if claims := dom.Hardware.Claims; !dom.Migratable || dom.LocalDisks != "" || len(dom.CopiedDisks()) > 0 || len(claims) != 1 || claims[0].Place != "c" {

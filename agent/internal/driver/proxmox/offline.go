@@ -32,6 +32,7 @@ func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.
 	if err != nil {
 		return nil, err
 	}
+	m.refreshProtection(ctx, freshProtection)
 	var domains []platform.Domain
 	for _, g := range guests {
 		name := names[string(g.VMID)]
@@ -40,6 +41,7 @@ func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.
 		}
 		dom, _ := m.describeOffline(ctx, &c, &g)
 		dom.Name = name
+		g.addAlias(&dom)
 		domains = append(domains, dom)
 	}
 	return domains, ctx.Err()
@@ -109,12 +111,11 @@ func (m *Manager) describeOffline(ctx context.Context, c *cluster, g *offlineGue
 	if isContainer(g.reference) {
 		d.check.LocalDisks, unknownStorage = m.listLocalVolumes(ctx, &dom, d.config)
 	}
-	d.addToDomain(&dom, &g.guest, c.replicas[string(g.VMID)] != nil)
+	m.applyProtection(c, &dom, &g.guest, d)
 	if unknownStorage != "" && dom.LocalDisks != "" {
 		dom.LocalDisks = fmt.Sprintf("the token cannot see whether its storage %s is shared: "+
 			"use --with-disks, or give the token Datastore.Audit", unknownStorage)
 	}
-	c.applyReplicas(&dom)
 	return dom, d.check
 }
 
@@ -172,6 +173,9 @@ func (m *Manager) CheckOfflineMigration(ctx context.Context, o managed.Request) 
 	}
 	c, err := m.checkNodeAndHA(ctx, o.Reference, o.To, haState)
 	if err != nil {
+		return err
+	}
+	if _, err := m.checkProtection(ctx, &c, o.Reference, o.To, o.Method == planner.MethodRestart); err != nil {
 		return err
 	}
 	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, o.Reference)+"/status/current")

@@ -65,6 +65,10 @@ func pickStorage(all []storage, name string) (storage, error) {
 
 func (s *storage) isShared() bool { return s.IsShared != 0 || slices.Contains(sharedTypes, s.Type) }
 
+func (s *storage) isConfiguredOn(node string) bool {
+	return s.IsDisabled == 0 && (s.Nodes == "" || slices.Contains(strings.Split(string(s.Nodes), ","), node))
+}
+
 // findStorage returns the configuration of a storage, if it is visible.
 func (m *Manager) findStorage(ctx context.Context, name string) (storage, bool) {
 	all, _ := m.readStorageConfig(ctx, storageAge)
@@ -131,8 +135,7 @@ func (m *Manager) FindFile(ctx context.Context, name string) error {
 		return err
 	}
 	c, _ := m.cluster.Last()
-	isOnNode := s.Nodes == "" || slices.Contains(strings.Split(string(s.Nodes), ","), c.node)
-	if !isOnNode || s.IsDisabled != 0 {
+	if !s.isConfiguredOn(c.node) {
 		return fmt.Errorf("enable the storage %s on this node", s.Name)
 	}
 	if s.IsShared != 0 {

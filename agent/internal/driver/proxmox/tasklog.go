@@ -183,21 +183,10 @@ func (m *Manager) readLog(ctx context.Context, node string, vmid word, id string
 		l = taskLog{task: id}
 	}
 	m.mu.Unlock()
-	for page := 0; page < maxLogPages && !isCurrent; page++ {
-		lines, err := getFromAPI[[]struct {
-			Text word `json:"t"`
-		}](ctx, m, fmt.Sprintf("%s/log?start=%d&limit=%d", taskPath(node, id), l.lines, logPage))
-		if err != nil { // the move is followed without it
-			break
-		}
-		for _, line := range lines {
-			if line.Text != "no content" { // stands for an empty log
-				l.addLine(string(line.Text))
-				l.lines++
-			}
-		}
-		isCurrent = len(lines) < logPage
-	}
+	isCurrent = m.fetchLogLines(ctx, taskPath(node, id), l.lines, func(line string) {
+		l.addLine(line)
+		l.lines++
+	})
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.logs) >= maxLogs { // one that is still needed is read anew
@@ -205,4 +194,25 @@ func (m *Manager) readLog(ctx context.Context, node string, vmid word, id string
 	}
 	m.logs[vmid] = l
 	return l, isCurrent
+}
+
+// fetchLogLines passes on the lines of a task's log from start on, and reports whether it has got to the last one.
+func (m *Manager) fetchLogLines(ctx context.Context, path string, start int, addLine func(string)) bool {
+	for page := range maxLogPages {
+		lines, err := getFromAPI[[]struct {
+			Text word `json:"t"`
+		}](ctx, m, fmt.Sprintf("%s/log?start=%d&limit=%d", path, start+page*logPage, logPage))
+		if err != nil {
+			return false
+		}
+		for _, line := range lines {
+			if line.Text != "no content" { // stands for an empty log
+				addLine(string(line.Text))
+			}
+		}
+		if len(lines) < logPage {
+			return true
+		}
+	}
+	return false
 }

@@ -1,0 +1,105 @@
+package safety
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/platform"
+)
+
+// ReplicaState says what the last runs of a replication job have achieved.
+type ReplicaState uint8
+
+// The states. Only with the first two does a migration send just the latest changes.
+const (
+	ReplicaCurrent     ReplicaState = iota
+	ReplicaInterrupted              // its host was unreachable, and the job will be retried
+	ReplicaPending                  // the first run has not ended
+	ReplicaRemoving
+	ReplicaDisabled
+	ReplicaOverdue
+	ReplicaFailing
+)
+
+var replicaStateTexts = map[ReplicaState]string{
+	ReplicaCurrent:     "works",
+	ReplicaInterrupted: "was interrupted",
+	ReplicaPending:     "is new",
+	ReplicaRemoving:    "is being removed",
+	ReplicaDisabled:    "is disabled",
+	ReplicaOverdue:     "is overdue",
+	ReplicaFailing:     "fails",
+}
+
+func (s ReplicaState) isBroken() bool {
+	return s == ReplicaDisabled || s == ReplicaOverdue || s == ReplicaFailing
+}
+
+// MaxReplicaLag is for how long a replica still counts for a failover after its job has stopped keeping it current.
+const MaxReplicaLag = time.Hour
+
+// Replica is a copy of a guest's disks on another host.
+type Replica struct {
+	Job, Host   string
+	State       ReplicaState
+	LastSuccess time.Time // zero: never
+	IsSyncing   bool
+}
+
+func (r Replica) isUsable() bool { return r.State == ReplicaCurrent || r.State == ReplicaInterrupted }
+
+func (r Replica) isRecent() bool {
+	return r.State == ReplicaCurrent || r.isUsable() && time.Since(r.LastSuccess) < MaxReplicaLag
+}
+
+func (r Replica) describe() string {
+	success := "has never succeeded"
+	if !r.LastSuccess.IsZero() {
+		success = "last succeeded on " + r.LastSuccess.UTC().Format("2006-01-02 15:04 MST")
+	}
+	return fmt.Sprintf("its replication job %s to %s %s, and %s", r.Job, r.Host, replicaStateTexts[r.State], success)
+}
+
+// HasReplica reports whether the guest's replicated disks do not count as local. While that is unknown, the guest waits.
+func (p *Protection) HasReplica() bool {
+	return p.IsReplicated && len(p.Replicas) == 0 || slices.ContainsFunc(p.Replicas, Replica.isUsable)
+}
+
+// CheckReplicaOn returns why a replicated guest must not migrate to a host. A migration runs the job to its
+// destination, and a guest that migrates with a restart is shut down before that.
+func (p *Protection) CheckReplicaOn(host string, restarts bool) error {
+	if len(p.Replicas) == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(p.Replicas, func(r Replica) bool { return r.Host == host })
+	if i < 0 {
+		return fmt.Errorf("its disks are replicated, but not to %s: add a replication job to that node", host)
+	}
+	r := p.Replicas[i]
+	hasBetter := !r.isUsable() && p.HasReplica()
+	if hasBetter || r.State == ReplicaRemoving || restarts && r.State == ReplicaFailing {
+		return fmt.Errorf("%s: it must succeed first, or be removed", r.describe())
+	}
+	return nil
+}
+
+func (p *Protection) applyReplicas(dom *platform.Domain) {
+	if slices.ContainsFunc(p.Replicas, Replica.isRecent) {
+		return
+	}
+	if len(p.Replicas) == 0 {
+		dom.FailoverBlocker = cmp.Or(dom.FailoverBlocker, "the state of its replicas is not known")
+		return
+	}
+	cause := p.Replicas[0].describe()
+	dom.Held = cmp.Or(dom.Held, "an outage of its replication")
+	if p.HasReplica() {
+		dom.FailoverBlocker = cmp.Or(dom.FailoverBlocker, cause)
+	} else if dom.LocalDisks != "" {
+		dom.LocalDisks = cause + ": repair that, or use --with-disks to let the migration run the job"
+	} else if !dom.Migratable {
+		dom.MigrationBlocker += "; " + cause
+	}
+}
