@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -99,6 +100,13 @@ func connectPlatform(ctx context.Context, o *closerStack, opts *Options, m *mete
 
 func (o *Options) setManager(m managed.Manager) {
 	o.open = func(a driver.Agent) (driver.Driver, error) { return managed.Open(m, a) }
+}
+
+// SimulateProxmox replaces Driver by the real driver of Proxmox VE, on a simulated node. Its /etc, /proc and /sys are
+// below root, and a transport answers for its API.
+func (o *Options) SimulateProxmox(root string, transport http.RoundTripper) {
+	o.Simulated = true
+	o.setManager(proxmox.NewSimulated(root, transport))
 }
 
 // openDriver makes the driver of this host's platform.
