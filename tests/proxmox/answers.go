@@ -27,6 +27,15 @@ func (c *Cluster) listVoters(*request) (any, error) {
 	return out, nil
 }
 
+// getQDevice follows status (pve-cluster 9.1.6, PVE/API2/ClusterConfig.pm).
+func (c *Cluster) getQDevice(*request) (any, error) {
+	if !c.hasQDevice {
+		return object{}, nil
+	}
+	return object{"Algorithm": "Fifty-Fifty split", "Model": "Net", "State": "Connected", "Tie-breaker": "Node with lowest node ID",
+		"Last poll call": time.Now().Format("2006-01-02T15:04:05") + " (cast vote)"}, nil
+}
+
 func (c *Cluster) getOptions(*request) (any, error) {
 	out := object{"keyboard": "en-us", "allowed-tags": []string{}}
 	if c.rebalances {
@@ -187,6 +196,9 @@ var rrdFrames = map[int]map[string]rrdFrame{
 
 func (c *Cluster) getRRD(r *request) (any, error) {
 	g, frame := r.guest, rrdFrames[c.version][r.FormValue("timeframe")]
+	if c.rrdAge > 0 && frame.step > 0 {
+		frame.rows = min(frame.rows, int64(c.rrdAge.Seconds())/frame.step)
+	}
 	out := []object{}
 	for i := frame.rows; i > 0; i-- {
 		row := object{"time": (time.Now().Unix()/frame.step - i + 1) * frame.step}

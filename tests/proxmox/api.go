@@ -43,7 +43,7 @@ var methods = []method{
 	}},
 	{"GET /cluster/status", "Sys.Audit", (*Cluster).getStatus},
 	{"GET /cluster/config/nodes", "Sys.Audit", (*Cluster).listVoters},
-	{"GET /cluster/config/qdevice", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{}, nil }},
+	{"GET /cluster/config/qdevice", "Sys.Audit", (*Cluster).getQDevice},
 	{"GET /cluster/ceph/status", "Sys.Audit", (*Cluster).getCephStatus},
 	{"GET /cluster/ceph/metadata", "Sys.Audit", (*Cluster).getCephMetadata},
 	{"GET /nodes/{node}/ceph/cmd-safety", "Sys.Audit", (*Cluster).checkCephSafety},
@@ -109,7 +109,9 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 			c.schemaErrors = append(c.schemaErrors, fmt.Sprintf("%s %s: %v", r.Method, r.URL, err))
 		}
 	})
-	time.Sleep(delay + answerTimes[m.pattern])
+	if c.Agents != nil { // virtual time would stand still, because the driver waits with a mutex held
+		time.Sleep(delay + answerTimes[m.pattern])
+	}
 	status, body := http.StatusOK, []byte(nil)
 	c.change(func() {
 		if isDropped {

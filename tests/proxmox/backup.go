@@ -66,12 +66,12 @@ func (j *backupJob) formatCommand() string {
 
 // listBackupJobs follows index (pve-manager, PVE/API2/Backup.pm). A disabled job has a next run too.
 func (c *Cluster) listBackupJobs(*request) (any, error) {
-	const day = 24 * time.Hour
+	next := time.Now().Add(12 * time.Hour).Truncate(time.Hour) // tests start the jobs themselves
 	jobs := []object{}
 	for _, j := range c.backupJobs {
 		o := j.describeOptions()
 		o["id"], o["type"], o["enabled"] = j.id, "vzdump", toNumber(!j.isDisabled)
-		o["schedule"], o["next-run"] = "00:00", time.Now().Truncate(day).Add(day).Unix()
+		o["schedule"], o["next-run"] = next.Format("15:04"), next.Unix()
 		jobs = append(jobs, o)
 	}
 	return jobs, nil

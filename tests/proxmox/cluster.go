@@ -89,8 +89,13 @@ type state struct {
 	// containers are by vmid.
 	containers        map[int]*guest
 	createdContainers int
-	backupJobs        []backupJob
-	backupRuns        []*backupRun
+	// rrdAge limits the rows of the RRD; 0: nothing does.
+	rrdAge     time.Duration
+	hasQDevice bool
+	// onArrival is called just before a guest's node changes, unless it is nil.
+	onArrival  func(g *guest, to string)
+	backupJobs []backupJob
+	backupRuns []*backupRun
 	// moreStorages are configurations, such as zfsStorage, besides those that every cluster has.
 	moreStorages []object
 	// requests counts the requests to migrate that came with the token, and coldMigrations those of a stopped guest.

@@ -25,10 +25,10 @@ type haManager struct {
 	fenced []string
 }
 
-// hasQuorum gives each node one vote.
+// hasQuorum gives each node and the QDevice one vote.
 func (c *Cluster) hasQuorum() bool {
 	online := slices.DeleteFunc(c.nodeNames(), func(node string) bool { return c.offline[node] })
-	return 2*len(online) > len(c.nodeNames())
+	return 2*len(online)+toNumber(c.hasQDevice) > len(c.nodeNames())
 }
 
 func (c *Cluster) runHA() {

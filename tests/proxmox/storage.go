@@ -112,7 +112,8 @@ func (c *Cluster) copyVolumes(t *task, g *guest, to string, withDisks bool) (arr
 		var isTaken bool
 		c.change(func() { isTaken = c.leftovers[volume{to, id}] })
 		if disk["is_cloudinit"] != 1 && g.replicas == nil {
-			copied["volid"] = fmt.Sprintf("local-lvm:vm-%d-disk-%d", g.vmid, len(g.localDisks)+i)
+			storage, _, _ := strings.Cut(id, ":")
+			copied["volid"] = fmt.Sprintf("%s:vm-%d-disk-%d", storage, g.vmid, len(g.localDisks)+i)
 		} else if isTaken {
 			c.writeLog(t, "file '%s' already exists", id)
 			return nil, fmt.Errorf("storage migration for '%s' failed", id)

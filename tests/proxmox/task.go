@@ -119,6 +119,9 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 
 // moveConfig makes a guest belong to another node. The caller holds c.mu.
 func (c *Cluster) moveConfig(g *guest, to string) {
+	if c.onArrival != nil {
+		c.onArrival(g, to)
+	}
 	g.reverseReplication(to)
 	g.node = to
 }

@@ -1,0 +1,32 @@
+package proxmox
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"testing"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first random cluster")
+	clusters  = flag.Uint64("clusters", 0, "the number of random clusters")
+	traces    = flag.Bool("trace", false, "print each random cluster, and all that happens on it")
+)
+
+// TestRandomClusters plays a few clusters. `make bench-managers` plays many.
+func TestRandomClusters(t *testing.T) {
+	trace := io.Discard
+	if *traces {
+		trace = os.Stdout
+	}
+	for seed := *firstSeed; seed < *firstSeed+*clusters; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			j := PlayRandom(t, seed, trace)
+			for _, f := range j.Findings {
+				t.Errorf("%s in %s: %s", f.Fault, f.Activity, f.Text)
+			}
+			t.Logf("migrations: %v", j.Migrations)
+		})
+	}
+}
