@@ -132,10 +132,13 @@ func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 		s.opts.Logger.Info("this host "+text, "reason", r.Reason)
 		s.publish("drain", "", s.opts.Name+" "+text)
 	}
-	if s.drainer != nil {
-		s.drainer.FollowRequest()
+	if s.drainer == nil {
+		return s.Drain(), nil
 	}
-	return s.Drain(), nil
+	s.drainer.FollowRequest()
+	out := s.Drain()
+	out.Warning = s.drainer.WarnOfBackups()
+	return out, nil
 }
 
 // planDrain orders this host to be empty by a time.

@@ -218,6 +218,13 @@ func writeRollingPlan(w *tabwriter.Writer, plan *rolling.Plan) {
 		cli.WriteRow(w, fmt.Sprintf("A start now adds %s of contention. The best start is %s, with %s.",
 			display.CoreTime(plan.Now.ContentionCS), describeMoment(plan.Best.At), display.CoreTime(plan.Best.ContentionCS)))
 	}
+	for _, h := range plan.Hosts {
+		for _, migration := range h.Migrations {
+			if migration.BackupLoss != "" {
+				cli.WriteRow(w, "Warning: until "+migration.Name+" returns: "+migration.BackupLoss)
+			}
+		}
+	}
 	for _, obstacle := range plan.ListObstacles() {
 		cli.WriteRow(w, "Obstacle: "+obstacle)
 	}

@@ -143,8 +143,11 @@ func (s *Drainer) WarnOfRequest(r api.DrainRequest) string {
 	if err != nil {
 		return "it is not known whether all VMs can leave: " + err.Error()
 	}
-	var staying []string
+	var staying, uncovered []string
 	for _, m := range plan.Moves {
+		if m.BackupLoss != "" {
+			uncovered = append(uncovered, m.Name)
+		}
 		if m.To == "" {
 			staying = append(staying, m.Name+" ("+m.Reason+")")
 		}
@@ -153,7 +156,7 @@ func (s *Drainer) WarnOfRequest(r api.DrainRequest) string {
 		staying = append(staying, guest.Name)
 	}
 	if len(staying) == 0 {
-		return ""
+		return describeLostBackups(uncovered)
 	}
-	return "the host is not expected to become empty: it would keep " + names.ListFew(staying)
+	return joinNotes("the host is not expected to become empty: it would keep "+names.ListFew(staying), describeLostBackups(uncovered))
 }
