@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/maintenance/offline"
+	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/records"
@@ -145,7 +146,7 @@ func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
 		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.LocalDisks)
 	}
 	if dom.Job != "" && dom.Job != platform.JobMonitorCommand && a.isManaged { // libvirt refuses by itself
-		return fmt.Errorf("%s waits until this ends: %s", asked.Name, dom.Job)
+		return fmt.Errorf("%s %w: %s", asked.Name, returns.ErrBusy, dom.Job)
 	}
 	needs := func(vm *planner.VM) []any {
 		return []any{vm.Memory, vm.HugePageKiB, vm.CPUModel, vm.MachineType, vm.Hardware,

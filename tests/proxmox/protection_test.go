@@ -82,6 +82,23 @@ func TestDrainKeepsBackupsOrNamesTheirLoss(t *testing.T) {
 	})
 }
 
+func TestReturnWaitsForABackupThatHasJustBegun(t *testing.T) {
+	simulate(t, protectedNodes[:2], func(s *simulation) {
+		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph, Guests: []*judge.Guest{newProtectedGuest(100, "db", "h1"), newProtectedGuest(101, "web", "h0")}})
+		s.startAgents()
+		h0 := s.clientOf("h0")
+		expectAnswer(s.clientOf("h1").SetMode(s.ctx, "auto"))(s.t, ", <nil>")
+		expectAnswer(h0.OrderDrain(s.ctx, api.DrainRequest{}))(s.t, ", <nil>")
+		s.expectNodes(90*time.Second, "h1", "h1")
+		expectAnswer(h0.SetDrain(s.ctx, false, ""))(s.t, ", <nil>")
+		s.change(func() { s.startBackup(backupJob{}, "h1", 30*time.Second) })
+		expectAnswer(h0.BeginReturn(s.ctx))(s.t, ", <nil>")
+		s.expectNodes(55*time.Second, "h1", "h1")
+		s.expectNodes(time.Minute, "h1", "h0")
+		expectAnswer(h0.Return(s.ctx))(s.t, "State:returned")
+	})
+}
+
 func TestContentionTakesNoVMOutOfItsBackupJob(t *testing.T) {
 	simulate(t, protectedNodes, func(s *simulation) {
 		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph, Guests: []*judge.Guest{newProtectedGuest(100, "db", "h0"), newProtectedGuest(101, "web", "h0")}})

@@ -19,7 +19,7 @@ const (
 	scheduleAge = 5 * time.Minute
 	activityAge = 59 * time.Second
 	// freshProtection is their age before a migration.
-	freshProtection = time.Second
+	freshProtection = 0
 )
 
 // protectionFacts is what is known of backups and replicas.
@@ -106,7 +106,7 @@ func (m *Manager) applyProtection(c *cluster, dom *platform.Domain, g *guest, d 
 
 // checkProtection is the last check of backups and replicas before a migration.
 func (m *Manager) checkProtection(ctx context.Context, c *cluster, reference, node string, restarts bool) (safety.Protection, error) {
-	m.refreshProtection(ctx, 0)
+	m.refreshProtection(ctx, freshProtection)
 	p := m.describeProtection(c, word(vmidOf(reference)))
 	if wait := p.DescribeWait(); wait != "" {
 		return p, errors.New("the guest waits until this ends: " + wait)

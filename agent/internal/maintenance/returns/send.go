@@ -29,6 +29,9 @@ const (
 	approvalTime = 24 * time.Hour
 )
 
+// ErrBusy is wrapped by an error of Options.StartMigration if a job of the guest has begun since the last inventory.
+var ErrBusy = errors.New("waits until this ends")
+
 // sender is the state of the host that has the VMs.
 type sender struct {
 	mu        sync.Mutex // held while a request is answered
@@ -137,6 +140,9 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 	}
 	vm.DeletesSource = s.isApproved(vm, r.asker) && s.sender.approvals[r.asker].deletesSource
 	err = s.opts.StartMigration(ctx, *vm, to, planner.CauseReturn)
+	if errors.Is(err, ErrBusy) {
+		return returnAnswer{State: api.ReturnWaits, Reason: err.Error()}, nil
+	}
 	s.sender.attempts[r.vm] = attempt{at: now, count: s.sender.attempts[r.vm].count + 1, isReported: err != nil}
 	if err != nil {
 		return returnAnswer{State: api.ReturnStays, Reason: err.Error()}, nil
@@ -296,6 +302,7 @@ func chooseOffer(vm *planner.VM, h *planner.Host, offers []planner.Offer, p plan
 	for i := range offers {
 		offers[i].At = now
 		switch refusals := room.RefuseReturn(vm, h, &offers[i], p); {
+		case i > 0 && vm.Backup.IsLostOn(offers[i].Name): // making way is optional
 		case len(refusals) == 0:
 			return offers[i].Host, returnAnswer{}
 		case i > 0:
