@@ -89,7 +89,7 @@ func (l *loop) hasUntrackedMemory(next *inventory) bool {
 			if dom := &domains[i]; dom.Incoming {
 				incoming += dom.MaxMemoryMiB
 			} else if dom.State.Live() {
-				own += dom.MaxMemoryMiB
+				own += max(1, dom.MaxMemoryMiB) // a container may have no limit
 			}
 		}
 		return own, incoming

@@ -245,7 +245,7 @@ func (a *Agent) Run(stop context.Context) error {
 			}
 		})
 	}
-	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.VMs,
+	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.Guests,
 		Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
 	dirtyRates := vms.DirtyRateMeter{Measure: a.driver.DirtyRate, List: a.listVMs, Logger: a.log, Results: a.dirtyRates,
 		Migrating: func() []string { return a.driver.Snapshot().MovingVMs() }}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -17,7 +18,9 @@ import (
 type fakeGuest struct {
 	node                  string // empty: it does not exist
 	isRunning, failsStart bool
-	memoryMiB             float64
+	memoryMiB, usedMiB    float64
+	apartFrom             []string
+	idOn                  map[string]string // by node; without an entry, it has its former ID
 	localDisks            string
 	busyUntil             time.Time // the end of its last operation
 }
@@ -31,16 +34,27 @@ func (m *fakeManager) readGuest() (g fakeGuest) {
 }
 
 func (n *fakeManagerNode) ListOffline(_ context.Context, name string) ([]platform.Domain, error) {
-	g := n.m.readGuest()
-	if g.node != n.name || name != "" && name != "dns" {
+	if name != "" && name != "dns" {
 		return nil, nil
+	}
+	return n.listGuest(false), nil
+}
+
+// listGuest returns the container if it is on this node and in that state.
+func (n *fakeManagerNode) listGuest(isRunning bool) []platform.Domain {
+	g := n.m.readGuest()
+	if g.node != n.name || g.isRunning != isRunning {
+		return nil
 	}
 	dom := platform.Domain{ID: "dns", Name: "dns", Reference: "dns", State: platform.ShutOff, Migratable: true,
 		MaxMemoryMiB: g.memoryMiB, LocalDisks: g.localDisks, Hardware: platform.Hardware{Platform: "fake cluster"}}
 	if g.isRunning {
 		dom.State = platform.Running
+		dom.ID = cmp.Or(g.idOn[n.name], dom.ID)
+		dom.Container = &platform.Container{CgroupDir: "/nonexistent", ReportedMiB: g.usedMiB, FormerID: "dns"}
+		dom.Metadata.AntiAffinity = g.apartFrom
 	}
-	return []platform.Domain{dom}, nil
+	return []platform.Domain{dom}
 }
 
 func (n *fakeManagerNode) CheckOfflineMigration(context.Context, managed.Request) error { return nil }
@@ -112,6 +126,7 @@ func TestOfflineGuestMigratesOnlyWithItsFlags(t *testing.T) {
 		} {
 			c.guest.node = "h0"
 			m.change(func() { m.guest = c.guest })
+			f.runFor(2 * inventoryInterval)
 			if _, err := f.hosts[0].Migrate(f.t.Context(), "dns", c.request); !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%+v: %v", c, err)
 			}

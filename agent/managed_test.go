@@ -92,6 +92,9 @@ func (n *fakeManagerNode) Connected() (bool, error)                             
 
 func (n *fakeManagerNode) HostInfo(context.Context) (info platform.HostInfo, _ error) {
 	n.m.change(func() { info = n.m.info[n.name] })
+	if len(n.listGuest(true)) > 0 {
+		info.OtherGuests = []platform.OtherGuest{{Name: "dns", Kind: platform.GuestContainer}}
+	}
 	info.Platform, info.Node = cmp.Or(info.Platform, "fake cluster"), n.name
 	return info, nil
 }
@@ -104,7 +107,7 @@ func (n *fakeManagerNode) Domains(ctx context.Context) ([]platform.Domain, error
 		all[i].Reference, all[i].Hardware.Platform, all[i].CPUModel, all[i].Networks = all[i].ID, info.Platform, "", nil
 		n.addLocalDisk(&all[i])
 	}
-	return all, err
+	return append(all, n.listGuest(true)...), err
 }
 
 func (n *fakeManagerNode) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {

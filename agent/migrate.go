@@ -61,7 +61,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	}
 	if err := a.checkUnchanged(&vm, &dom); err != nil {
 		a.requestInventory()
-		if vm.Method != planner.MethodLive {
+		if vm.Method == planner.MethodOffline {
 			a.drainer.RelistOfflineGuests()
 		}
 		return err
@@ -106,15 +106,16 @@ func (a *Agent) chooseTimeLimit(migration *driver.Migration) time.Duration {
 
 // lookupGuest returns the current state of a guest. It reports false if the guest cannot migrate by its method any more.
 func (a *Agent) lookupGuest(ctx context.Context, vm *planner.VM) (platform.Domain, bool, error) {
-	if vm.Method == planner.MethodLive {
-		return a.driver.Lookup(ctx, string(vm.ID))
+	if vm.Method != planner.MethodOffline {
+		dom, ok, err := a.driver.Lookup(ctx, string(vm.ID))
+		return dom, ok && dom.IsContainer() == vm.IsContainer(), err
 	}
 	if a.offline.Lister == nil {
 		return platform.Domain{}, false, errors.ErrUnsupported
 	}
 	guests, err := a.offline.Lister.ListOffline(ctx, string(vm.ID))
 	for _, guest := range guests {
-		if guest.ID == string(vm.ID) && driver.MethodOf(&guest) == vm.Method {
+		if guest.ID == string(vm.ID) {
 			return guest, true, err
 		}
 	}
@@ -127,7 +128,7 @@ func (a *Agent) newOfflineService() *offline.Service {
 	return &offline.Service{
 		Lister: lister,
 		Describe: func(dom *platform.Domain) planner.VM {
-			return a.newPlannerVM(&vms.VM{Domain: *dom, WhyUnmeasured: "only running VMs are measured"})
+			return a.newPlannerVM(&vms.VM{Domain: *dom, WhyUnmeasured: "only running guests are measured"})
 		},
 		Host:       func() planner.Host { return a.currentView().Host },
 		SendProbes: a.cluster.Probe,
@@ -139,6 +140,10 @@ func (a *Agent) newOfflineService() *offline.Service {
 // a destination than the hosts were asked about. Somebody may have attached a disk a moment ago.
 func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
 	now := a.newPlannerVM(&vms.VM{Domain: *dom})
+	if asked.IsContainer() {
+		now.Memory = asked.Memory // it is measured, not configured
+		now.SetRestartConsent(!asked.LacksRestartConsent)
+	}
 	if now.Unmovable != "" {
 		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.Unmovable)
 	}
@@ -229,7 +234,7 @@ func (a *Agent) endArrival(u migration.Update) {
 	arrived := u.State == string(negotiate.DestOwned)
 	if need, ok := a.cluster.NeedOfArrival(u.VM, u.Peer); ok && arrived {
 		a.returner.NoteArrival(&need)
-		if need.Method == planner.MethodLive {
+		if need.Method != planner.MethodOffline {
 			a.handovers.add(u.VM, &need)
 		}
 	}

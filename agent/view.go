@@ -216,7 +216,7 @@ func appendUnique(list []string, more ...string) []string {
 func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	dom, meta := &v.Domain, &v.Domain.Metadata
 	p := planner.VM{
-		ID: planner.VMID(dom.ID), Name: dom.Name, VCPUs: dom.VCPUs, CPULimit: planner.Cores(v.CPULimit), Memory: planner.MiB(dom.MaxMemoryMiB),
+		ID: planner.VMID(dom.ID), Name: dom.Name, VCPUs: dom.VCPUs, CPULimit: planner.Cores(v.CPULimit), Memory: planner.MiB(v.AllocatedMiB()),
 		Measured: v.WhyUnmeasured == "", Why: v.WhyUnmeasured,
 		Suspended: dom.State == platform.Paused || dom.State == platform.PMSuspended || dom.State == platform.Crashed,
 		CPU:       v.Forecast(vms.CPU), Mem: v.Forecast(vms.Memory), Disk: v.Forecast(vms.Disk),
@@ -257,6 +257,10 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	p.Alias, p.Backup = dom.Alias, (*planner.BackupCoverage)(dom.Backup)
 	p.CanFailOver, p.FailoverBlocker = dom.CanFailOver, dom.FailoverBlocker
 	a.addLocalDisks(&p, dom)
+	if dom.IsContainer() {
+		p.Method = planner.MethodRestart
+		p.SetRestartConsent(false)
+	}
 	if p.Measured {
 		p.NowCPU, p.NowUnserved = planner.Cores(v.Demand), planner.Cores(v.Unserved)
 	}

@@ -24,7 +24,7 @@ type DrainOrder struct {
 	// Forced lets the VMs fill their destinations, and suspends their anti-affinity until they return.
 	Forced    bool `json:"forced,omitempty"`
 	WithDisks bool `json:"with_disks,omitempty"`
-	// Offline lets shut-off guests leave, and RestartContainers running containers. Guests are those that are left of them.
+	// Offline lets shut-off guests leave, and RestartContainers running containers. Guests are the shut-off ones that are left.
 	Offline           bool `json:"offline,omitempty"`
 	RestartContainers bool `json:"restart_containers,omitempty"`
 	Guests            []VM `json:"-"`
@@ -51,6 +51,7 @@ func (h Host) WithDrain(request DrainOrder) Host {
 			vms[i].MovesDisks = vms[i].MovesDisks || request.WithDisks
 			vms[i].Limits = request.Limits
 			vms[i].IsRequested = !request.IsAutomatic
+			vms[i].SetRestartConsent(request.RestartContainers)
 		}
 		return vms
 	}
@@ -71,7 +72,7 @@ func (h *Host) findGuest(id VMID) *VM {
 	return nil
 }
 
-// listOfflineCandidates returns the guests of a drain that do not migrate live. They have no demand.
+// listOfflineCandidates returns the shut-off guests of a drain. They have no demand.
 func (r *Round) listOfflineCandidates() (out []candidate) {
 	for i := range r.h.Drain.Guests {
 		guest := &r.h.Drain.Guests[i]

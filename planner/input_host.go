@@ -205,7 +205,11 @@ func (vm *VM) assumeDemand(usual *usualDemand, limits risk.Limits) {
 	if vm.whyUnmeasured() != "" {
 		vcpus := float64(vm.VCPUs)
 		vm.Observed.CPU.Now = predict.Present{} // it may be that of its boot
-		vm.CPU = assumedForecast(&vm.CPU, usual[risk.CPU], vcpus, min(vcpus, float64(vm.maxCPU())))
+		average, most := usual[risk.CPU], min(vcpus, float64(vm.maxCPU()))
+		if vm.IsContainer() {
+			average, most = quantileSum{}, max(leastContainerCores, finiteOrZero(float64(vm.NowCPU)))
+		}
+		vm.CPU = assumedForecast(&vm.CPU, average, vcpus, most)
 	}
 	for r, limit := range limits {
 		if limit == 0 || risk.Resource(r) == risk.CPU || vm.whyNotForecast(risk.Resource(r)) == "" {
@@ -248,7 +252,7 @@ type usualDemand [risk.Resources]quantileSum
 func (h *Host) usualDemand() (u usualDemand) {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		if h.isArriving(vm.ID) || vm.whyUnmeasured() != "" {
+		if h.isArriving(vm.ID) || vm.IsContainer() || vm.whyUnmeasured() != "" {
 			continue
 		}
 		u[risk.CPU].add(&vm.CPU.Peak, float64(vm.VCPUs))

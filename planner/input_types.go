@@ -118,8 +118,10 @@ type VM struct {
 	Why      string `json:"why,omitempty"`
 	// CopyLimit is the VM's own limit of the speed of its copy; 0: none.
 	CopyLimit BytesPerSecond `json:"copy_limit_bytes_per_s,omitempty"`
-	// Method is how the guest migrates. Host.VMs only has guests that migrate live.
+	// Method is how the guest migrates. Host.VMs has none that is shut off. The Memory of a container is its measured peak.
 	Method Method `json:"method,omitempty"`
+	// LacksRestartConsent is true if Unmovable has no other cause: see SetRestartConsent.
+	LacksRestartConsent bool `json:"lacks_restart_consent,omitempty"`
 	// Limits is what an operator allows for its next migration.
 	Limits CopyLimits `json:"limits,omitzero"`
 	// Suspended says that the VM does not run now, but may be resumed at any time.

@@ -293,7 +293,12 @@ func (h *Host) splitMemoryFree(pageKiB int, p float64) (unallocated, unoccupied 
 	allocated, demand := MiB(0), newLoad(timeGrid{})
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.HugePageKiB == pageKiB && !h.isArriving(vm.ID) {
-			if allocated += vm.Memory; h.overcommits() && vm.Mem.Peak.Known() {
+			allocated += vm.Memory
+			switch {
+			case !h.overcommits():
+			case vm.IsContainer():
+				demand.add(new(ConstantDemand(float64(vm.Memory))))
+			case vm.Mem.Peak.Known():
 				demand.add(&Demand{Peak: vm.Mem.Peak})
 			}
 		}

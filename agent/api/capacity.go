@@ -129,10 +129,11 @@ type Capacity struct {
 	Zones []Loss    `json:"zones"`
 	More  []MoreVMs `json:"more"`
 	// YoungVMs counts the VMs that were measured for less than a week.
-	YoungVMs    int          `json:"young_vms"`
-	Silent      []SilentHost `json:"silent"`
-	OtherGuests int          `json:"other_guests,omitempty"` // containers and unmanaged VMs, which the check does not cover
-	Notes       []string     `json:"notes,omitempty"`        // the assumptions behind the result
+	YoungVMs        int          `json:"young_vms"`
+	YoungContainers int          `json:"young_containers,omitempty"`
+	Silent          []SilentHost `json:"silent"`
+	OtherGuests     int          `json:"other_guests,omitempty"` // running guests that no agent measures, which the check does not cover
+	Notes           []string     `json:"notes,omitempty"`        // the assumptions behind the result
 	// Surplus is null while a host is silent, takes no VMs or is to be drained, and with more than 64 hosts.
 	Surplus *Surplus `json:"surplus,omitempty"`
 	// Storage has the storage pools of all hosts, and each shared one once.
@@ -157,6 +158,8 @@ type Loss struct {
 	Name string `json:"name"`
 	Fits bool   `json:"fits"`
 	VMs  int    `json:"vms"`
+	// Containers need another host too.
+	Containers int `json:"containers,omitempty"`
 	// Scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. Share is how much
 	// of that resource the VMs need for 99 % of the time, of what the other hosts have together.
 	Scarcest string `json:"scarcest"`

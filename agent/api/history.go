@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -122,14 +123,16 @@ type Consumers struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
 	// VMs are sorted by name.
-	VMs     []Consumer   `json:"vms"`
-	Missing []SilentHost `json:"missing"`
+	VMs        []Consumer   `json:"vms"`
+	Containers []Consumer   `json:"containers,omitempty"`
+	Missing    []SilentHost `json:"missing"`
 }
 
 // Consumer has the means of one VM, over the time for which it has data.
 type Consumer struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
+	ID          string `json:"id"`
+	Name        string `json:"name"`
+	IsContainer bool   `json:"is_container,omitempty"`
 	// Hosts are those on which it ran, the latest one last.
 	Hosts     []string `json:"hosts"`
 	VCPUs     int      `json:"vcpus"`
@@ -146,6 +149,21 @@ type Consumer struct {
 	DiskBps    *float64  `json:"disk_bytes_per_s"`
 	NetworkBps *float64  `json:"network_bytes_per_s"`
 	Loss       *LostTime `json:"loss,omitempty"`
+}
+
+// ListGuests returns the VMs, and then the containers.
+func (c *Consumers) ListGuests() []Consumer { return slices.Concat(c.VMs, c.Containers) }
+
+// SetGuests divides a list into VMs and Containers, and keeps its order.
+func (c *Consumers) SetGuests(guests []Consumer) {
+	c.VMs, c.Containers = []Consumer{}, nil
+	for _, guest := range guests {
+		if guest.IsContainer {
+			c.Containers = append(c.Containers, guest)
+		} else {
+			c.VMs = append(c.VMs, guest)
+		}
+	}
 }
 
 var (

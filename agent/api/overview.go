@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -93,6 +94,9 @@ type Overview struct {
 	// VMs has the VMs with the greatest demand; VMCount is how many there are.
 	VMs     []OverviewVM `json:"vms"`
 	VMCount int          `json:"vm_count"`
+	// Containers has the running containers with the greatest demand.
+	Containers     []OverviewVM `json:"containers,omitempty"`
+	ContainerCount int          `json:"container_count,omitempty"`
 	// Planned is empty, except from agents up to release 120bf4de. Waiting are decisions that wait for an operator.
 	Planned []PlannedMove `json:"planned"`
 	Waiting []Decision    `json:"waiting"` // decisions that wait for an operator
@@ -101,6 +105,12 @@ type Overview struct {
 	// Migrations are those from this host that run, and the latest that have ended.
 	Migrations []Migration `json:"migrations"`
 }
+
+// ListGuests returns the listed VMs, and then the containers.
+func (o *Overview) ListGuests() []OverviewVM { return slices.Concat(o.VMs, o.Containers) }
+
+// CountGuests returns how many VMs and containers run on the host.
+func (o *Overview) CountGuests() int { return o.VMCount + o.ContainerCount }
 
 // Contention is foreseen: from At on, the VMs' demand exceeds what the host has of
 // Resource with Probability.
@@ -122,7 +132,7 @@ type Curve struct {
 	P90   []*float64 `json:"p90_cores,omitempty"`
 }
 
-// OverviewVM is one VM in an Overview.
+// OverviewVM is one VM or container in an Overview.
 type OverviewVM struct {
 	ID           string    `json:"id"` // UUID
 	Name         string    `json:"name"`
@@ -134,6 +144,9 @@ type OverviewVM struct {
 	WaitCores    *float64  `json:"wait_cores,omitempty"`
 	Loss         *LostTime `json:"loss,omitempty"`
 	PeakP90Cores *float64  `json:"peak_p90_cores"` // within the next minutes
+	IsContainer  bool      `json:"is_container,omitempty"`
+	// PeakMemoryMiB is what a container counts for in N+1, drains and leases.
+	PeakMemoryMiB float64 `json:"peak_memory_mib,omitempty"`
 }
 
 var curveParameter = parameter{name: "back_s", description: "seconds of demand history to show; 0: none",

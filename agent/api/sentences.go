@@ -69,10 +69,14 @@ func (c Capacity) Explain() (sentences []string) {
 			"which cannot fail over regardless of capacity: "+names.ListFew(bound)+".")
 	}
 	if c.OtherGuests > 0 {
-		sentences = append(sentences, fmt.Sprintf("Containers and unmanaged VMs, which this check does not cover: %d.", c.OtherGuests))
+		sentences = append(sentences, fmt.Sprintf("Unmeasured containers and unmanaged VMs, which this check does not cover: %d.", c.OtherGuests))
 	}
 	if c.YoungVMs > 0 {
 		sentences = append(sentences, fmt.Sprintf("VMs that were measured for less than a week: %d. Their peaks may be unknown.", c.YoungVMs))
+	}
+	if c.YoungContainers > 0 {
+		sentences = append(sentences, fmt.Sprintf("Containers that were measured for less than a week: %d. "+
+			"They count with the most memory that they have used so far.", c.YoungContainers))
 	}
 	return append(sentences, c.Notes...)
 }

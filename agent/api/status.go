@@ -140,6 +140,7 @@ type Host struct {
 	WaitCores    float64 `json:"wait_cores"`
 	WaitSeconds  float64 `json:"wait_core_seconds"`
 	VMs          int     `json:"vms"`
+	Containers   int     `json:"containers,omitempty"`
 	HighCores    float64 `json:"high_cores"`
 	LowCores     float64 `json:"low_cores"`
 	Draining     bool    `json:"draining"`

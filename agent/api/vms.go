@@ -21,13 +21,23 @@ type VMSource interface {
 	ImportHistory(vm string, history ImportedHistory) (ImportReply, error)
 }
 
-// VM is one VM of this host. Numbers that are not known are null.
+// GuestSource is a VMSource that also knows containers.
+type GuestSource interface {
+	// Guests returns the VMs and the running containers.
+	Guests() []VM
+}
+
+// VM is one VM or container of this host. Numbers that are not known are null.
 type VM struct {
 	ID        string  `json:"id"`
 	Name      string  `json:"name"`
 	State     string  `json:"state"`
 	VCPUs     int     `json:"vcpus"`
 	MemoryMiB float64 `json:"memory_mib"`
+	// IsContainer is true for a container. Its vcpus and memory_mib are its limits, or else the size of its host.
+	IsContainer bool `json:"is_container,omitempty"`
+	// PeakMemoryMiB is what a container counts for in N+1, drains and leases.
+	PeakMemoryMiB float64 `json:"peak_memory_mib,omitempty"`
 	// Measured is false when the VM cannot be sampled; Why says why.
 	Measured     bool     `json:"measured"`
 	Why          string   `json:"why,omitempty"`
@@ -217,7 +227,8 @@ var vmParameter = parameter{name: "vm", description: "the name or UUID of the VM
 var vmRoutes = []route{{
 	pattern: "GET /vms", access: forPeers,
 	id: "vms", summary: "The host’s VMs",
-	handler: answerItems(VMSource.VMs),
+	parameters: []parameter{{name: "containers", description: "also list the running containers", schema: "type: boolean, default: false"}},
+	handler:    answerRequest(answerVMs),
 }, {
 	pattern: "GET /vms/{vm}/forecast", access: forPeers,
 	id: "forecast", summary: "The demand forecast of one VM",
@@ -247,6 +258,13 @@ var vmRoutes = []route{{
 		return s.ImportHistory(r.PathValue("vm"), req)
 	}),
 }}
+
+func answerVMs(s VMSource, r *http.Request) (List[VM], error) {
+	if all, ok := s.(GuestSource); ok && r.URL.Query().Get("containers") == "true" {
+		return newList(all.Guests()), nil
+	}
+	return newList(s.VMs()), nil
+}
 
 func answerHistory(s VMSource, r *http.Request) (History, error) {
 	back, err := parseSeconds(r, "back_s", defaultHistory)
@@ -285,6 +303,12 @@ func (c *Client) ImportHistory(ctx context.Context, vm string, history ImportedH
 
 // maxImportedValues is how many values of up to 25 digits fit into a request.
 const maxImportedValues = 2000
+
+// Guests returns the VMs and the running containers of the host. An agent up to release dcd2cc5a lists only its VMs.
+func (c *Client) Guests(ctx context.Context) ([]VM, error) {
+	list, err := get[List[VM]](ctx, c, "/vms", url.Values{"containers": {"true"}})
+	return emptyIfNil(list.Items), err
+}
 
 // VMs returns the VMs of the host.
 func (c *Client) VMs(ctx context.Context) ([]VM, error) { return getList[VM](ctx, c, "/vms") }

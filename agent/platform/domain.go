@@ -2,6 +2,7 @@ package platform
 
 import (
 	"errors"
+	"strings"
 	"time"
 )
 
@@ -36,7 +37,7 @@ const (
 // Live reports whether the domain has a process. A crashed one has: otherwise it would be shut off.
 func (s State) Live() bool { return s != NoState && s != ShutOff }
 
-// Domain describes a VM.
+// Domain describes a VM or a container.
 type Domain struct {
 	ID, Name string // UUID and name
 	State    State
@@ -47,6 +48,8 @@ type Domain struct {
 	Incoming bool
 	// IsPrelaunch means that the guest has never run in this process, as during the backup of a shut-off VM.
 	IsPrelaunch bool
+	// Container is nil unless the guest is a container that runs. VCPUs and MaxMemoryMiB are then its limits; 0: none.
+	Container *Container
 	// PID is that of the QEMU process; 0 if it is not known.
 	PID                     int
 	VCPUs                   int
@@ -105,6 +108,26 @@ type Domain struct {
 type BackupCoverage struct {
 	Job   string   // backs it up on this host
 	Hosts []string // on which any job would
+}
+
+// Container is what only a running container has. The value never changes.
+type Container struct {
+	// CgroupDir is the directory of its cgroup of version 2.
+	CgroupDir string
+	// ReportedMiB is the memory in use as its manager reports it; 0: it does not.
+	ReportedMiB float64
+	// EarlierPeakMiB is a recent peak of its memory that its manager or its last host has measured; 0: none is known.
+	EarlierPeakMiB float64
+	// FormerID is the ID that agents up to release dcd2cc5a give it; "": the same.
+	FormerID string
+}
+
+// IsContainer reports whether the guest is a container that runs.
+func (d *Domain) IsContainer() bool { return d.Container != nil }
+
+// MatchesReference reports whether a word is a Domain.Reference, with or without the kind before it, as in "ct:200".
+func MatchesReference(reference, word string) bool {
+	return reference == word || strings.HasSuffix(reference, ":"+word)
 }
 
 // Block keeps the VM from being moved. The first reason stays.

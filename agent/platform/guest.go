@@ -1,6 +1,7 @@
 package platform
 
-// OtherGuest is a guest of a host that headroom does not move, because it is no VM that the platform lists as running.
+// OtherGuest is a guest of a host that is no VM which the platform lists as running. A container that the platform
+// lists is also a Domain of the same name.
 type OtherGuest struct {
 	Name string
 	Kind GuestKind
@@ -10,7 +11,7 @@ type OtherGuest struct {
 	Advice string
 }
 
-// GuestKind says why headroom does not move a guest.
+// GuestKind says why a guest does not migrate live.
 type GuestKind string
 
 // The kinds of other guests.

@@ -34,8 +34,9 @@ func (s *Source) Drain() api.Drain {
 	v := s.opts.View()
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: request.Reason, WithDisks: request.WithDisks, Known: v.HasVMs,
-		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
+		Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
 		Advice: v.DrainAdvice, Quorum: s.checkQuorum(true)}
+	out.VMs, _ = host.CountGuests()
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.drainer != nil {
 		begins := s.drainer.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
@@ -161,6 +162,9 @@ var _ api.MaintenanceSource = (*Source)(nil)
 
 // PreviewDrain says what an order to drain this host would do.
 func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
+	if r.RestartContainers && !api.IsReadOnly(ctx) {
+		s.inspectContainers(ctx)
+	}
 	var isConfirmed bool
 	refreshView := func() bool {
 		isConfirmed = s.refreshForPreview(ctx)
@@ -179,6 +183,17 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 		s.opts.Advisor.RememberRepair(plan.Repair)
 	}
 	return plan, err
+}
+
+// inspectContainers has the driver read each container again, so that a new snapshot or mount point shows in a dry run.
+func (s *Source) inspectContainers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	for _, guest := range s.opts.View().VMs {
+		if guest.Domain.IsContainer() && ctx.Err() == nil {
+			_, _, _ = s.opts.Driver.Lookup(ctx, guest.Domain.ID) // the next inventory has the result
+		}
+	}
 }
 
 // refreshForPreview returns false if the platform has not answered in time.
@@ -201,7 +216,7 @@ func (s *Source) ApproveReturn(home string) error {
 
 // ApproveReturnAs is ApproveReturn with options.
 func (s *Source) ApproveReturnAs(home string, r api.ReturnApproval) error {
-	isBlocked := func(vm planner.VM) bool { return vm.Unmovable != "" }
+	isBlocked := func(vm planner.VM) bool { return vm.Unmovable != "" && !vm.LacksRestartConsent }
 	if s.opts.RequestInventory != nil && slices.ContainsFunc(s.opts.View().Host.VMs, isBlocked) {
 		s.awaitInventory(context.Background(), refreshTimeout) // a refusal is final, and the VM may have just been resumed
 	}

@@ -31,12 +31,12 @@ var (
 	descProblems   = newDesc("problems", "Problems of the whole cluster, as `headroom health` lists them on this host, unless silenced.", "code", "severity")
 	descConnected  = newDesc("hypervisor_connected", "1 if the hypervisor answers.")
 	descCapacity   = newDesc("host_cpu_capacity_cores", "CPU capacity of the host.")
-	descDemand     = newDesc("host_cpu_demand_cores", "CPU demand of all VMs.")
+	descDemand     = newDesc("host_cpu_demand_cores", "CPU demand of all VMs and containers.")
 	descUsable     = newDesc("host_memory_usable_bytes", "Memory usable by VMs, excluding huge pages.")
-	descAllocated  = newDesc("host_memory_allocated_bytes", "Memory allocated to VMs and reservations.")
+	descAllocated  = newDesc("host_memory_allocated_bytes", "Memory allocated to VMs, containers and reservations.")
 	descFree       = newDesc("host_memory_free_bytes", "Memory that is free or reclaimable from caches.")
-	descWait       = newDesc("host_run_queue_wait_core_seconds_total", "Run-queue wait of all VMs since the agent started.")
-	descUnserved   = newDesc("host_contention_core_seconds_total", "CPU demand of the VMs that the host could not serve since the agent started.")
+	descWait       = newDesc("host_run_queue_wait_core_seconds_total", "Run-queue wait of all guests since the agent started.")
+	descUnserved   = newDesc("host_contention_core_seconds_total", "CPU demand of the guests that the host could not serve since the agent started.")
 	descVMs        = newDesc("vms", "VMs on the host.")
 	descRunning    = newDesc("migrations_running", "Running migrations, by this host's role.", "role")
 	descDraining   = newDesc("draining", "1 if an operator has requested a drain of this host.")
@@ -52,16 +52,21 @@ var (
 	descRunway     = newDesc("runway_seconds",
 		"Time until growth breaks N+1 or fills a storage pool, at most a year. Only one host reports it, for the resources that grow.", "resource")
 	descHomeless = newDesc("vms_without_other_host",
-		"VMs of this host that would not fit on the others for a week if it failed. Absent while unknown.")
-	descUsed     = newDesc("vm_cpu_used_cores", "CPU that the VM uses.", "vm", "name")
-	descMemory   = newDesc("vm_memory_allocated_bytes", "Maximum memory of the VM.", "vm", "name")
-	descResident = newDesc("vm_memory_resident_bytes", "Memory that the VM occupies on the host.", "vm", "name")
-	descWaited   = newDesc("vm_run_queue_wait_cores", "CPU that the VM waits for.", "vm", "name")
-	descVMWait   = newDesc("vm_run_queue_wait_core_seconds_total", "Run-queue wait of the VM since the agent found it.", "vm", "name")
-	descPeakP50  = newDesc("vm_forecast_peak_p50_cores", "Median of the forecast peak of the VM's CPU demand.", "vm", "name")
-	descPeakP90  = newDesc("vm_forecast_peak_p90_cores", "90th percentile of the forecast peak of the VM's CPU demand.", "vm", "name")
-	descBlockOps = newDesc("vm_block_operations_per_second", "Block requests of the VM.", "vm", "name", "direction")
-	descBlockP99 = newDesc("vm_block_latency_p99_seconds",
+		"Guests of this host that would not fit on the others for a week if it failed. Absent while unknown.")
+	descContainers      = newDesc("containers", "Running containers on the host.")
+	descContainerUsed   = newDesc("container_cpu_used_cores", "CPU that the container uses.", "container", "name")
+	descContainerWait   = newDesc("container_cpu_wait_core_seconds_total", "CPU wait of the container since the agent found it.", "container", "name")
+	descContainerMemory = newDesc("container_memory_used_bytes", "Memory that the container uses, without caches.", "container", "name")
+	descContainerPeak   = newDesc("container_memory_peak_bytes", "Memory that the container counts for in N+1 and drains.", "container", "name")
+	descUsed            = newDesc("vm_cpu_used_cores", "CPU that the VM uses.", "vm", "name")
+	descMemory          = newDesc("vm_memory_allocated_bytes", "Maximum memory of the VM.", "vm", "name")
+	descResident        = newDesc("vm_memory_resident_bytes", "Memory that the VM occupies on the host.", "vm", "name")
+	descWaited          = newDesc("vm_run_queue_wait_cores", "CPU that the VM waits for.", "vm", "name")
+	descVMWait          = newDesc("vm_run_queue_wait_core_seconds_total", "Run-queue wait of the VM since the agent found it.", "vm", "name")
+	descPeakP50         = newDesc("vm_forecast_peak_p50_cores", "Median of the forecast peak of the VM's CPU demand.", "vm", "name")
+	descPeakP90         = newDesc("vm_forecast_peak_p90_cores", "90th percentile of the forecast peak of the VM's CPU demand.", "vm", "name")
+	descBlockOps        = newDesc("vm_block_operations_per_second", "Block requests of the VM.", "vm", "name", "direction")
+	descBlockP99        = newDesc("vm_block_latency_p99_seconds",
 		"99th percentile of the latency of its block requests, rounded up to a power of 2 microseconds.", "vm", "name", "direction")
 	descLongest = newDesc("vm_run_queue_wait_longest_seconds",
 		"Longest single run-queue wait of the VM's virtual CPUs since these are measured.", "vm", "name")
@@ -141,13 +146,29 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	collectPools(s.Host.Resources, gauge)
 	c.collectCluster(gauge)
 	collectSleepingHosts(s.HostName, c.source.Power().Sleepers, gauge)
-	for _, v := range c.source.VMs() {
+	gauge(descContainers, float64(s.Host.Containers))
+	for _, v := range c.source.Guests() {
+		if v.IsContainer {
+			collectContainer(&v, gauge, counter)
+			continue
+		}
 		collectVM(&v, gauge, counter)
 		collectUsage(&v, gauge)
 	}
 }
 
 type emitFunc func(d *prometheus.Desc, v float64, labels ...string)
+
+func collectContainer(c *api.VM, gauge, counter emitFunc) {
+	gauge(descContainerPeak, c.PeakMemoryMiB*units.MiB, c.ID, c.Name)
+	counter(descContainerWait, c.WaitSeconds, c.ID, c.Name)
+	if c.RSSMiB != nil {
+		gauge(descContainerMemory, *c.RSSMiB*units.MiB, c.ID, c.Name)
+	}
+	if c.Measured {
+		gauge(descContainerUsed, c.UsedCores, c.ID, c.Name)
+	}
+}
 
 // collectCluster writes the metrics of members, slots and orphans.
 func (c *collector) collectCluster(gauge emitFunc) {

@@ -87,7 +87,7 @@ func (s *Source) awaitInventory(ctx context.Context, timeout time.Duration) bool
 	return ctx.Err() == nil
 }
 
-// findListedGuest returns a running VM with its current state, or else a guest that cannot migrate live.
+// findListedGuest returns a running guest with its current state, or else a shut-off one.
 // With an error it still returns the VM of the last inventory, if there is one.
 func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
 	vm, isListed := findPlannerVM(host, s.resolveVM(name))
@@ -124,6 +124,12 @@ func (s *Source) refreshDevices(vm planner.VM, dom *platform.Domain) planner.VM 
 	}
 	current := s.opts.DescribeVM(dom)
 	vm.Unmovable = current.Unmovable
+	if vm.IsContainer() {
+		current.SetRestartConsent(true) // migrateOffline asks for it
+		vm.Unmovable = cmp.Or(current.Unmovable, dom.AdviseOnly)
+		vm.LacksRestartConsent = false
+		vm.Busy = dom.Job
+	}
 	vm.LocalDisks = current.LocalDisks
 	vm.MovesDisks = current.MovesDisks
 	vm.Disks = current.Disks

@@ -46,12 +46,15 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 		Draining: v.Host.Draining, ForSleep: drain.ForSleep, CPUCores: host.CPUCores, UsableCores: usable, HighCores: host.HighCores,
 		DemandCores: roundCores(host.DemandCores), WaitCores: roundCores(host.WaitCores), MemoryMiB: host.MemoryMiB, MemoryFreeMiB: host.MemoryFree,
 		MemoryUse: host.MemoryUse, Past: s.historyDemand(now, back), Soon: newCurve(&soon, now), Day: newCurve(&day, farStart(v.VMs)),
-		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
+		Slots:   s.Slots(),
 		Planned: []api.PlannedMove{}, Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
 	}
 	if planned, ok := o.Orders.PlannedDrain(); ok {
 		out.EmptyBy = &planned.At
 	}
+	out.VMs, out.VMCount = listOverviewGuests(v.VMs, false)
+	out.Containers, out.ContainerCount = listOverviewGuests(v.VMs, true)
+	out.Containers = out.Containers[:min(len(out.Containers), overviewVMs-len(out.VMs))]
 	out.Resources = selectBottlenecks(host.Resources)
 	out.State = s.ownState()
 	out.OfflineGuests = listOfflineGuests(v.OtherGuests)
@@ -129,13 +132,19 @@ func (s *Source) historyDemand(now time.Time, back time.Duration) api.Curve {
 	return c
 }
 
-// listOverviewVMs lists the VMs with the greatest demand, that one first.
-func listOverviewVMs(list []vms.VM) []api.OverviewVM {
+// listOverviewGuests lists the VMs or the containers with the greatest demand, that one first, and counts all of them.
+func listOverviewGuests(list []vms.VM, wantsContainers bool) (_ []api.OverviewVM, count int) {
 	out := []api.OverviewVM{}
 	for i := range list {
 		v := &list[i]
+		if v.Domain.IsContainer() != wantsContainers {
+			continue
+		}
 		vm := api.OverviewVM{Loss: api.NewLostTime(v.Usage.Loss),
 			ID: v.Domain.ID, Name: v.Domain.Name, State: string(v.Domain.State), VCPUs: v.Domain.VCPUs, MemoryMiB: v.Domain.MaxMemoryMiB}
+		if wantsContainers {
+			vm.IsContainer, vm.PeakMemoryMiB = true, v.AllocatedMiB()
+		}
 		vm.RSSMiB = api.KnownOrNil(math.Round(v.ResidentMiB))
 		if v.WhyUnmeasured == "" {
 			vm.DemandCores = roundOrNil(v.Demand)
@@ -149,7 +158,7 @@ func listOverviewVMs(list []vms.VM) []api.OverviewVM {
 	slices.SortStableFunc(out, func(a, b api.OverviewVM) int {
 		return cmp.Compare(valueOrZero(b.DemandCores), valueOrZero(a.DemandCores))
 	})
-	return out[:min(len(out), overviewVMs)]
+	return out[:min(len(out), overviewVMs)], len(out)
 }
 
 func valueOrZero(v *float64) float64 {

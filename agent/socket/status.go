@@ -144,11 +144,12 @@ func (s *Source) hostStatus(v *View, outlook planner.Outlook) api.Host {
 	high, low := s.opts.Policy().LoadLimits()
 	out := api.Host{
 		ID: string(host.ID), Name: host.Name, CPUCores: float64(host.Capacity.CPU), MemoryMiB: float64(host.Capacity.Memory),
-		MemoryFree: min(v.Measured.Memory.FreeForVMsMiB(), float64(host.Capacity.Memory)), WaitSeconds: v.TotalWait, VMs: len(host.VMs),
+		MemoryFree: min(v.Measured.Memory.FreeForVMsMiB(), float64(host.Capacity.Memory)), WaitSeconds: v.TotalWait,
 		HighCores: usable * high, LowCores: usable * low, Draining: host.Draining,
 		Forecast: newForecast(f, vms.CPU), Assumed: planner.ListAssumed(v.Host), CrowdedCPUs: planner.ListCrowdedCPUs(v.Host, s.opts.Policy()),
 		Leases: len(host.Leases), Incoming: len(host.Incoming), Outgoing: len(host.Outgoing),
 	}
+	out.VMs, out.Containers = host.CountGuests()
 	if use := host.Use(); use.Usable > 0 {
 		out.MemoryUse = &api.MemoryUse{UsableMiB: math.Round(float64(use.Usable)), AllocatedMiB: float64(use.Allocated),
 			Overcommit: max(1, host.MemoryOvercommit)}

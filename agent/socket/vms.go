@@ -10,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/internal/analysis/importer"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/predict"
@@ -21,6 +22,11 @@ const maxHistoryPoints = 20_000
 
 // VMs returns the VMs of this host, sorted by name.
 func (s *Source) VMs() []api.VM {
+	return slices.DeleteFunc(s.Guests(), func(guest api.VM) bool { return guest.IsContainer })
+}
+
+// Guests returns the VMs and the running containers of this host, sorted by name.
+func (s *Source) Guests() []api.VM {
 	list := s.opts.View().VMs
 	out := make([]api.VM, len(list))
 	for i := range list {
@@ -37,7 +43,7 @@ func (s *Source) findVM(name string) (*vms.VM, error) {
 		i = slices.IndexFunc(list, func(v vms.VM) bool { return v.Domain.Name == name })
 	}
 	if i < 0 && name != "" {
-		i = slices.IndexFunc(list, func(v vms.VM) bool { return v.Domain.Reference == name })
+		i = slices.IndexFunc(list, func(v vms.VM) bool { return platform.MatchesReference(v.Domain.Reference, name) })
 	}
 	if i < 0 {
 		return nil, s.errNoVM(name)
@@ -132,6 +138,9 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 		NetRxDropsPerS: api.KnownOrNil(r.Network.RxDrops), NetTxDropsPerS: api.KnownOrNil(r.Network.TxDrops),
 		MajorFaultsPerS: api.KnownOrNil(r.MajorFaults), SwitchesPerS: api.KnownOrNil(r.Switches), RSSMiB: api.KnownOrNil(v.ResidentMiB),
 		DirtyBps: api.KnownOrNil(v.DirtyRate), Job: dom.Job, Absent: v.Absent, Pin: dom.Metadata.Pin,
+	}
+	if dom.IsContainer() {
+		out.IsContainer, out.PeakMemoryMiB = true, v.AllocatedMiB()
 	}
 	if dom.AdviseOnly != "" {
 		out.Mode = string(planner.ModeAdvise)

@@ -24,10 +24,15 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	switch {
 	case m.opts.Links == nil:
 		add("network", "the agent may not open a netlink socket (systemd: RestrictAddressFamilies=AF_NETLINK)")
+	case v.Domain.IsContainer() && !v.tapsRead, v.Domain.IsContainer() && len(v.Domain.Taps) == 0:
+		add("network", "the container has no veth interface on this host")
 	case len(v.Domain.Taps) == 0:
 		add("network", "the VM has no tap on this host; the kernel does not count vhost-user and passed-through network cards")
 	case !v.tapsRead:
 		add("network", "the VM's tap is not in the agent's network namespace, or the host has more than 8,192 interfaces")
+	}
+	if v.Domain.IsContainer() { // the other signals are those of QEMU and KVM
+		return out
 	}
 	if some, _ := v.Domain.HasNetworkDisks(); some {
 		add("disk", "the kernel does not count the disks that QEMU itself reaches over the network, such as RBD, iSCSI and NBD")

@@ -35,7 +35,7 @@ func (m *Monitor) UpdateResources(settings config.Planner, uplinks host.Uplinks,
 	}
 	if interval := m.hostAt.Sub(m.model.at); interval >= minModelInterval {
 		m.model.at = m.hostAt
-		m.observeResources(&settings, uplinks, disks, min(interval, time.Minute))
+		m.observeResources(&settings, uplinks, m.addContainerDisks(disks), min(interval, time.Minute))
 		m.saveLimitsIfDue()
 	}
 	m.model.state = m.describeResources(&settings)

@@ -85,7 +85,7 @@ func (v *trackedVM) estimateCPU(l hostLoad) {
 func (v *trackedVM) estimateMemory() {
 	most := v.ResidentMiB
 	if v.shortage.lacksMemory {
-		most = max(most, v.Domain.MaxMemoryMiB)
+		most = max(most, v.AllocatedMiB())
 	}
 	v.shortage.memoryMiB = v.shortage.memory.Estimate(v.ResidentMiB, most)
 }

@@ -33,6 +33,8 @@ func (m *Monitor) saveSample(at time.Time, v *trackedVM) {
 	m.saveValue(at, v.Domain.ID, history.Switches, v.Rates.Switches)
 	if v.GuestMemory != nil {
 		m.saveValue(at, v.Domain.ID, history.Memory, v.GuestMemory.UsedMiB)
+	} else if v.Domain.IsContainer() {
+		m.saveValue(at, v.Domain.ID, history.Memory, v.ResidentMiB)
 	}
 }
 
@@ -123,7 +125,7 @@ func (m *Monitor) saveMachine(at time.Time, seconds float64, next *host.CPU) {
 	allocated := 0.0
 	for _, v := range m.vms {
 		if v.Domain.State == platform.Running {
-			allocated += v.Domain.MaxMemoryMiB
+			allocated += v.AllocatedMiB()
 		}
 	}
 	m.saveValue(at, history.MachineKey, history.Memory, allocated)

@@ -11,7 +11,7 @@ import (
 	"headroom/predict"
 )
 
-// VM is what is known of one VM of this host. A number that is not known is NaN.
+// VM is what is known of one VM or container of this host. A number that is not known is NaN.
 type VM struct {
 	Domain      platform.Domain
 	GuestMemory *platform.MemoryStats // as the guest reports it; nil: it does not
@@ -43,6 +43,7 @@ type VM struct {
 	Far       FarForecasts                   // of the next day
 	// isScarce marks the resources that can run short on this host. Only they are worth a far forecast.
 	isScarce [resourceCount]bool
+	peakMiB  float64 // see AllocatedMiB
 }
 
 // Forecast returns the forecast of a resource, or an empty one if it is not forecast on
@@ -71,6 +72,9 @@ type trackedVM struct {
 	sampled  bool
 	missed   int     // samples that are missing before the last one
 	elapsed  float64 // seconds between the last two samples
+
+	container      containerMeter
+	hasMemoryLimit bool // of a container
 
 	taps     bpf.LinkStats
 	tapsAt   time.Duration

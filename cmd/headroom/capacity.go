@@ -144,7 +144,7 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool
 		} else if l.Drain != nil {
 			drains = yesNo(l.Drain.Empties)
 		}
-		cli.WriteRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()))
+		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), yesNo(l.Fits), display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()))
 		reasons := l.Explain(l.Name)
 		if !verbose && len(reasons) > shownReasons+1 {
 			reasons = append(reasons[:shownReasons], fmt.Sprintf("--verbose shows %d more lines about %s.", len(reasons)-shownReasons, l.Name))

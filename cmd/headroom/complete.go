@@ -40,7 +40,7 @@ func (e *env) vmNames(cmd *cobra.Command) ([]string, error) {
 		}
 		return out, err
 	}
-	vms, err := e.useClient().VMs(cmd.Context())
+	vms, err := e.useClient().Guests(cmd.Context())
 	for _, vm := range vms {
 		out = append(out, vm.Name)
 	}

@@ -143,7 +143,7 @@ func summariseDecision(d *api.Decision) []string {
 
 // describePin is empty unless the VM is pinned to its host.
 func describePin(ctx context.Context, host *api.Client, name string) string {
-	vms, _ := host.VMs(ctx) // the explanation stands without it
+	vms, _ := host.Guests(ctx) // the explanation stands without it
 	for _, vm := range vms {
 		if vm.Pin != "" && (vm.Name == name || vm.ID == name) {
 			return vm.Name + " is pinned (" + vm.Pin + "); see `headroom rules`."

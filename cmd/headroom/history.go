@@ -93,18 +93,20 @@ func (c *historyCmd) listConsumers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	guests := list.ListGuests()
 	if c.on != "" {
-		list.VMs = slices.DeleteFunc(list.VMs, func(vm api.Consumer) bool { return !slices.Contains(vm.Hosts, c.remoteAccess.host) })
+		guests = slices.DeleteFunc(guests, func(vm api.Consumer) bool { return !slices.Contains(vm.Hosts, c.remoteAccess.host) })
 	}
-	if err := historytext.SortConsumers(list.VMs, c.sort); err != nil {
+	if err := historytext.SortConsumers(guests, c.sort); err != nil {
 		return err
 	}
+	list.SetGuests(guests)
 	if c.csv {
 		return c.printCSV(historytext.ListConsumerRecords(list.VMs), list.Missing)
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, "Means of "+display.Count(len(list.VMs), "VM")+", "+display.Period(list.From, list.To))
-		writeTables(w, historytext.TabulateConsumers(list.VMs))
+		cli.WriteRow(w, "Means of "+display.Guests(len(list.VMs), len(list.Containers))+", "+display.Period(list.From, list.To))
+		writeTables(w, historytext.TabulateConsumers(guests))
 		writeLines(w, historytext.DescribeMissing(list.Missing))
 	})
 }

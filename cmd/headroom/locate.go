@@ -30,7 +30,7 @@ func listClusterVMs(c api.Cluster) (out []locatedVM) {
 		if h.Overview == nil {
 			continue
 		}
-		for _, vm := range h.Overview.VMs {
+		for _, vm := range h.Overview.ListGuests() {
 			out = append(out, locatedVM{OverviewVM: vm, host: h.Name, hostID: h.ID, isHere: h.Self})
 		}
 	}

@@ -97,9 +97,9 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 func isMostlyYoung(c *api.Capacity) bool {
 	vms := 0
 	for _, host := range c.Hosts {
-		vms += host.VMs
+		vms += host.VMs + host.Containers
 	}
-	return 2*c.YoungVMs > vms
+	return 2*(c.YoungVMs+c.YoungContainers) > vms
 }
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport, runway *api.Runway, advice []string) {

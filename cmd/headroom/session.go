@@ -17,7 +17,7 @@ func (e *env) Client() *api.Client { return e.useClient() }
 func (e *env) CoversAllHosts() bool { return e.isRoaming() }
 
 func (e *env) ListAllVMs(ctx context.Context, addHost func(*api.Client, []api.VM)) error {
-	results, err := gatherResults(ctx, e, (*api.Client).VMs)
+	results, err := gatherResults(ctx, e, (*api.Client).Guests)
 	for _, host := range results {
 		if client, _ := e.useClient().At(host.HostID); host.Result != nil {
 			addHost(client, *host.Result)

@@ -55,7 +55,7 @@ func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 		if s.Drain.EmptyBy != nil && !s.Drain.Draining {
 			state = joinNotes(state, "drain planned")
 		}
-		cli.WriteRow(w, r.Host, state, s.Version, display.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
+		cli.WriteRow(w, r.Host, state, s.Version, display.Seconds(s.UptimeS), s.Mode, display.GuestCell(s.Host.VMs, s.Host.Containers), describePlanning(s))
 		if s.Rolling != nil && maintenance == nil {
 			maintenance = []string{"", "Maintenance: " + display.DescribeRolling(s.Rolling)}
 		}
@@ -145,7 +145,8 @@ func counterRows(w io.Writer, s *api.Status) {
 			m.DigestIntervalS, m.DigestsSent, m.DigestsDelayed, m.QueueDepthPeak, m.HealthScore))
 	}
 	cli.WriteRow(w, "Agent overhead:", fmt.Sprintf("%.2f %% of one CPU, %.0f MiB, %d goroutines", s.Self.CPUPercent, s.Self.RSSMiB, s.Self.Goroutines))
-	cli.WriteRow(w, "Next day:", fmt.Sprintf("forecast for %d of %d VMs, with %.2f %% of one CPU", s.Self.FarForecasts, s.Host.VMs, s.Self.FarCPUPercent))
+	cli.WriteRow(w, "Next day:", fmt.Sprintf("forecast for %d of %d VMs, with %.2f %% of one CPU", s.Self.FarForecasts,
+		s.Host.VMs+s.Host.Containers, s.Self.FarCPUPercent))
 }
 
 func writeStorage(w io.Writer, pools []api.StoragePool) {
@@ -220,6 +221,9 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 	cli.WriteRow(w, "CPU demand:", display.DescribeDemand(h)+"; may move VMs away above "+display.Cores(h.HighCores))
 	cli.WriteRow(w, "Memory:", memoryLine(h))
 	cli.WriteRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
+	if h.Containers > 0 {
+		cli.WriteRow(w, "Containers:", itoa(h.Containers)+" here")
+	}
 	cli.WriteRow(w, "Forecast:", forecastLine(h))
 	if h.Avoided != "" {
 		cli.WriteRow(w, "Balancing:", "sends no VMs here: "+h.Avoided+", or until `headroom uncordon`")
@@ -239,7 +243,7 @@ func memoryLine(h api.Host) string {
 }
 
 func forecastLine(h api.Host) string {
-	if h.VMs == 0 {
+	if h.VMs+h.Containers == 0 {
 		return "no VMs on this host"
 	}
 	if !h.Forecast.Ready {

@@ -23,19 +23,23 @@ import (
 // vmsCmd lists the host's VMs.
 type vmsCmd struct {
 	*env
-	all     bool
-	sortKey string
-	search  string
+	all           bool
+	hasContainers bool // in JSON
+	sortKey       string
+	search        string
 }
 
 func (c *vmsCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vms [NAME]",
-		Short: "List the VMs of this host with their memory and CPU demand",
+		Short: "List the VMs and containers of this host with their memory and CPU demand",
 		Long: `List the VMs of this host with their memory and CPU demand, or those whose name contains
 NAME. USED is the CPU time that a VM got. LOST is the share of the last minute that it
 lost to contention, with the resource that cost most; ` + "`headroom history --sort lost`" + `
 ranks all VMs of the cluster by it.
+
+The table also has the running containers of Proxmox VE and Incus. Their MEMORY is their
+limit, and NOTE has the peak with which they count in N+1 and drains.
 
 With --verbose, RESIDENT is the memory that a VM occupies on the host, and WAIT the time that
 it had to wait for a CPU. P50 and P90 are quantiles of the forecast peak.
@@ -52,7 +56,7 @@ automatically.`,
 			if c.all || c.isRoaming() {
 				return c.listAll(cmd.Context())
 			}
-			vms, err := c.useClient().VMs(cmd.Context())
+			vms, err := c.useClient().Guests(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -71,6 +75,7 @@ automatically.`,
 		},
 	}
 	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts (the default with an operator certificate and without --on)")
+	cmd.Flags().BoolVar(&c.hasContainers, "containers", false, "include containers with --json too")
 	cmd.Flags().StringVar(&c.sortKey, "sort", "host", "sort the list by `key`: "+listVMSortKeys())
 	return cmd
 }
@@ -123,6 +128,9 @@ func (c *vmsCmd) listRows(hosts []allhosts.HostVMs) (rows [][]string) {
 // selectVMs filters and sorts the VMs of one host.
 func (c *vmsCmd) selectVMs(vms []api.VM) []api.VM {
 	vms = slices.DeleteFunc(vms, func(vm api.VM) bool { return !strings.Contains(strings.ToLower(vm.Name), strings.ToLower(c.search)) })
+	if c.json && !c.hasContainers {
+		vms = slices.DeleteFunc(vms, func(vm api.VM) bool { return vm.IsContainer })
+	}
 	slices.SortStableFunc(vms, vmOrders["name"])
 	slices.SortStableFunc(vms, vmOrders[c.sortKey])
 	return vms
@@ -152,6 +160,9 @@ func vmCells(v *api.VM) []string {
 	used, wait, note := display.Cores(v.UsedCores), display.Cores(v.WaitCores), v.Busy
 	if !v.Measured {
 		used, wait, note = display.Absent, display.Absent, v.Why
+	}
+	if v.IsContainer {
+		note = strings.TrimSuffix("container, peak "+display.Memory(v.PeakMemoryMiB)+"; "+note, "; ")
 	}
 	if v.IsAtIOLimit {
 		note = joinNotes(note, "at its I/O limit")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/platform"
 )
 
 const (
@@ -21,10 +22,11 @@ const (
 	maxRecordedVMs = 10_000
 )
 
-// VMRecord identifies a VM.
+// VMRecord identifies a VM or a container.
 type VMRecord struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
+	ID          string `json:"id"`
+	Name        string `json:"name"`
+	IsContainer bool   `json:"is_container,omitempty"`
 	// isHeld is true if a job keeps it paused. It may be a shut-off VM that has a process only for its backup.
 	isHeld bool
 }
@@ -33,25 +35,55 @@ func (vm VMRecord) isIn(namesOrIDs []string) bool {
 	return slices.Contains(namesOrIDs, vm.Name) || slices.Contains(namesOrIDs, vm.ID)
 }
 
-func hasVM(vms []VMRecord, id string) bool {
-	return slices.ContainsFunc(vms, func(vm VMRecord) bool { return vm.ID == id })
+// isAmong also finds a container by its name, if one of the two records is from an agent that knows no ID for it.
+func (vm VMRecord) isAmong(vms []VMRecord) bool {
+	return slices.ContainsFunc(vms, func(other VMRecord) bool {
+		if vm.ID != "" && other.ID != "" {
+			return vm.ID == other.ID
+		}
+		return vm.IsContainer && other.IsContainer && vm.Name == other.Name
+	})
 }
 
-// listRunningVMs includes the paused ones. An agent lists no VM that is shut off.
-func listRunningVMs(ctx context.Context, client *api.Client) (running []VMRecord, _ error) {
-	vms, err := client.VMs(ctx)
+// listRunningVMs includes the paused ones, and the containers. An agent lists no guest that is shut off.
+func listRunningVMs(ctx context.Context, client *api.Client) ([]VMRecord, error) {
+	status, err := client.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return listGuests(ctx, client, status.Drain.Others)
+}
+
+// listGuests takes from others the containers that an agent does not measure, as an older one.
+func listGuests(ctx context.Context, client *api.Client, others *api.OtherGuests) (running []VMRecord, _ error) {
+	vms, err := client.Guests(ctx)
 	for _, vm := range vms {
 		if vm.State != "crashed" {
-			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name, isHeld: vm.State == "paused" && vm.Busy != ""})
+			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name, IsContainer: vm.IsContainer, isHeld: vm.State == "paused" && vm.Busy != ""})
+		}
+	}
+	for _, name := range listContainers(others) {
+		if container := (VMRecord{Name: name, IsContainer: true}); !container.isAmong(running) {
+			running = append(running, container)
 		}
 	}
 	return running, err
 }
 
+// listContainers names the running containers that a drain does not move.
+func listContainers(others *api.OtherGuests) (names []string) {
+	for _, guest := range cmp.Or(others, &api.OtherGuests{}).Running {
+		if guest.Kind == string(platform.GuestContainer) {
+			names = append(names, guest.Name)
+		}
+	}
+	return names
+}
+
 // recordVMs adds the VMs that run on a host now to its record.
 func (c *Conductor) recordVMs(ctx context.Context, h *HostRecord) error {
 	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
-	added := slices.DeleteFunc(running, func(vm VMRecord) bool { return vm.isHeld || hasVM(h.VMs, vm.ID) })
+	added := slices.DeleteFunc(running, func(vm VMRecord) bool { return vm.isHeld || vm.isAmong(h.VMs) })
 	if err != nil || len(added) == 0 {
 		return err
 	}
@@ -82,7 +114,7 @@ func (s *census) checkVMsRun(ctx context.Context) error {
 	}
 	var missing []string
 	for _, vm := range s.host.VMs {
-		if !found.isRunning[vm.ID] && !vm.isIn(s.excused) {
+		if !vm.isAmong(found.running) && !vm.isIn(s.excused) {
 			missing = append(missing, vm.Name)
 		}
 	}
@@ -105,7 +137,7 @@ func (s *census) checkVMsRun(ctx context.Context) error {
 // forgetShutDown stops looking for the VMs that their owners have shut down. Those that Options.Before may stop must run again.
 func (s *census) forgetShutDown(found guests) {
 	s.host.VMs = slices.DeleteFunc(s.host.VMs, func(vm VMRecord) bool {
-		if found.isRunning[vm.ID] || !found.wasShutDown[vm.Name] || vm.isIn(s.host.Staying) {
+		if vm.isAmong(found.running) || !found.wasShutDown[vm.Name] || vm.isIn(s.host.Staying) {
 			return false
 		}
 		s.conductor.report(s.host.Name, vm.Name+" has been shut down, and stays off")
@@ -115,7 +147,7 @@ func (s *census) forgetShutDown(found guests) {
 
 // guests are those of the whole cluster.
 type guests struct {
-	isRunning map[string]bool // by ID
+	running []VMRecord
 	// wasShutDown is true for a name if all hosts that define it say so.
 	wasShutDown map[string]bool
 }
@@ -123,19 +155,17 @@ type guests struct {
 // findGuests asks all hosts that are awake, also skipped ones. The error names one that has no list.
 func (c *Conductor) findGuests(ctx context.Context) (guests, error) {
 	var mu sync.Mutex
-	found := guests{isRunning: map[string]bool{}, wasShutDown: map[string]bool{}}
+	found := guests{wasShutDown: map[string]bool{}}
 	awake := slices.DeleteFunc(slices.Clone(c.members), func(m api.Member) bool { return m.HostState().IsAsleep() })
 	errs := c.askEach(awake, func(m api.Member, client *api.Client) error {
 		status, statusErr := client.Status(ctx)
 		if statusErr != nil || !status.Drain.Known || !status.Hypervisor.Connected {
 			return fmt.Errorf("%s does not list its VMs", m.Name)
 		}
-		vms, err := listRunningVMs(ctx, client)
+		vms, err := listGuests(ctx, client, status.Drain.Others)
 		mu.Lock()
 		defer mu.Unlock()
-		for _, vm := range vms {
-			found.isRunning[vm.ID] = true
-		}
+		found.running = append(found.running, vms...)
 		for _, guest := range cmp.Or(status.Drain.Others, &api.OtherGuests{}).ShutOff {
 			earlier, isKnown := found.wasShutDown[guest.Name]
 			found.wasShutDown[guest.Name] = guest.WasShutDown && (earlier || !isKnown)

@@ -213,7 +213,7 @@ func (c *Conductor) awaitOtherReturns(ctx context.Context, h *HostRecord) {
 	changedAt := time.Now()
 	_ = c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { // they may also run elsewhere
 		running, _ := listRunningVMs(ctx, c.clientOf(h.Name)) // without a list, all are away
-		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool { return hasVM(running, vm.ID) || vm.isIn(c.AllowedStopped) })
+		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool { return vm.isAmong(running) || vm.isIn(c.AllowedStopped) })
 		if progress.HasAdvanced(ctx, len(away)) {
 			changedAt = time.Now()
 		}

@@ -207,15 +207,16 @@ func mayPass(plan *api.DrainPlan) bool {
 	return len(plan.Frozen) > 0 || slices.ContainsFunc(plan.Moves, isWaiting)
 }
 
-// listStaying names the running VMs that cannot leave.
+// listStaying names the running VMs and containers that cannot leave.
 func (c *Conductor) listStaying(ctx context.Context, h *HostRecord, plan *api.DrainPlan) (staying []string, _ error) {
 	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
 	for _, migration := range plan.Moves {
-		if migration.To == "" && !isWaiting(migration) && hasVM(running, migration.VM) {
+		guest := VMRecord{ID: migration.VM, Name: migration.Name, IsContainer: true} // the name only matches a container
+		if migration.To == "" && !isWaiting(migration) && guest.isAmong(running) {
 			staying = append(staying, migration.Name)
 		}
 	}
-	return staying, err
+	return append(staying, listContainers(plan.Others)...), err
 }
 
 // estimate returns how long a host takes whose drain takes some seconds. The return takes as long.

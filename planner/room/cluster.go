@@ -221,7 +221,7 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 	use := planner.Capacity{CPU: planner.Cores(demand.At(risk.CPU, risk.Present))}
 	for _, n := range needs {
 		o.preferences += n.PreferenceForHost(h.rules)
-		o.lacksCPUs = o.lacksCPUs || h.CPUs > 0 && n.VCPUs > h.CPUs
+		o.lacksCPUs = o.lacksCPUs || h.CPUs > 0 && n.VCPUs > h.CPUs && n.Method != planner.MethodRestart
 		for _, other := range h.residents {
 			if len(n.PreferNear)+len(n.PreferApart)+len(other.PreferNear)+len(other.PreferApart) > 0 {
 				o.preferences += n.PreferenceFor(other)

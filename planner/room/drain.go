@@ -98,7 +98,7 @@ type drain struct {
 	source  *host
 	empty   *packing
 	own     []*unit // each VM alone
-	offline []*unit // the guests that do not migrate live
+	offline []*unit // the shut-off guests
 	// prior are those of the drains that were ordered before, and later those of the others.
 	prior, later []*unit
 	packed       *packing
@@ -153,7 +153,7 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 		if u.stays = vm.DrainStays; !r.PlacesWaiting {
 			u.stays = cmp.Or(u.stays, vm.DrainWaits)
 		}
-		if vm.Need.Method == planner.MethodLive {
+		if vm.Need.Method != planner.MethodOffline {
 			d.own = append(d.own, u)
 		} else {
 			d.offline = append(d.offline, u)
@@ -219,7 +219,7 @@ func (d *drain) packWithConcessions() (best *packing) {
 	return best
 }
 
-// addOfflineGuests packs the guests that do not migrate live into what the running VMs have left. Each prefers
+// addOfflineGuests packs the shut-off guests into what the running ones have left. Each prefers
 // the host of a VM that it has an affinity with.
 func (d *drain) addOfflineGuests(live *packing) *packing {
 	if len(d.offline) == 0 {
@@ -326,7 +326,7 @@ func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) 
 	}
 	for _, other := range others {
 		isThere := slices.ContainsFunc(to.residents, func(n *planner.Need) bool { return n.VM == other.VM })
-		if other.VM != m.VM && other.Method == planner.MethodLive && u.staysWith(other) && !isThere {
+		if other.VM != m.VM && other.Method != planner.MethodOffline && u.staysWith(other) && !isThere {
 			notes, announced.separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
 		}
 	}

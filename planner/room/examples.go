@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"headroom/planner"
 	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
@@ -37,7 +38,7 @@ func (c *Cluster) CollectExamples() (out Examples) {
 	for _, h := range c.hosts {
 		var own []example
 		for i := range h.VMs {
-			if vm := &h.VMs[i]; !vm.Assumed && vm.Need.Profile != nil && vm.Need.VCPUs > 0 {
+			if vm := &h.VMs[i]; !vm.Assumed && vm.Need.Profile != nil && vm.Need.VCPUs > 0 && vm.Need.Method == planner.MethodLive {
 				own = append(own, h.newExample(vm))
 			}
 		}

@@ -168,11 +168,12 @@ func (p *packing) countLeftOut() (n int) {
 
 // Move says where a VM would go. If To is empty, Why says why it has no place.
 type Move struct {
-	VM       planner.VMID
-	Name     string
-	To       planner.HostID
-	HostName string
-	Why      string
+	VM          planner.VMID
+	Name        string
+	To          planner.HostID
+	HostName    string
+	Why         string
+	IsContainer bool
 	// IsBound says of a VM without a place that no amount of room would help: a rule or a device keeps it.
 	IsBound bool
 	// IsTied is true if these are its own, and allow no other host at all.
@@ -202,6 +203,7 @@ func (p *packing) listMigrations(isWanted func(*unit) bool) (migrations []Move, 
 		}
 		for _, n := range u.needs {
 			migration.VM, migration.Name = n.VM, n.Name
+			migration.IsContainer = n.Method == planner.MethodRestart
 			migrations = append(migrations, migration)
 		}
 	}

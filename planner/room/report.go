@@ -51,7 +51,7 @@ type Sheet struct {
 
 	// Absence is its own drain; nil: none is under way or planned.
 	Absence *Absence `json:"absence,omitempty"`
-	// Containers names the guests that run and that no drain moves, and ShutOff those that are only defined.
+	// Containers names the guests that run and are not among VMs, and ShutOff those that are only defined.
 	Containers []string `json:"containers,omitempty"`
 	ShutOff    []string `json:"shut_off,omitempty"`
 	// Incompatible has the VM.Fingerprint of each VM that a sleeping host cannot run.
@@ -126,7 +126,7 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	for i, d := range demands {
 		if d != nil {
 			vm := s.describeVM(&h.VMs[i], *d, now)
-			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() {
+			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() && !h.VMs[i].IsContainer() {
 				vm.Need.Occupied = planner.MiB(memory.Peak.At(p.SlotProbability))
 			}
 			load.AddDemand(*vm.Need.Profile.Demand(), 1)
@@ -215,7 +215,7 @@ func describeArrival(n *planner.Need, now time.Time) VM {
 	return out
 }
 
-// NewOfflineVM describes a guest that does not migrate live, for the sheet from which its host plans a drain.
+// NewOfflineVM describes a shut-off guest, for the sheet from which its host plans a drain.
 func NewOfflineVM(guest *planner.VM, now time.Time) VM {
 	out := VM{Need: OutlineVM(guest), Home: guest.Home.Host, Devices: DevicesOf(guest), Backup: guest.Backup}
 	out.Devices.CPUModel = ""

@@ -45,7 +45,7 @@ type Driver interface {
 	Mover
 }
 
-// Inventory lists the VMs of this host.
+// Inventory lists the VMs and the running containers of this host.
 type Inventory interface {
 	// Connected reports whether the platform answers, and if not, why.
 	Connected() (bool, error)

@@ -9,15 +9,15 @@ import (
 	"headroom/planner"
 )
 
-// OfflineLister is a Driver that can migrate guests offline or with a restart.
+// OfflineLister is a Driver that can migrate shut-off guests.
 type OfflineLister interface {
-	// ListOffline returns the guests of this host that cannot migrate live: shut-off VMs and containers,
-	// templates, and running containers. If nameOrID is not empty, only the guests that match it are described.
+	// ListOffline returns the shut-off VMs and containers of this host, and its templates.
+	// If nameOrID is not empty, only the guests that match it are described.
 	// It queries the platform, so it is called for an operator's command and not periodically.
 	ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error)
 }
 
-// MethodOf returns how a guest from ListOffline migrates.
+// MethodOf returns how a container or a shut-off guest migrates.
 func MethodOf(guest *platform.Domain) planner.Method {
 	if guest.State.Live() {
 		return planner.MethodRestart

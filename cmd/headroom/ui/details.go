@@ -93,7 +93,10 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 			body.Migrations = append(body.Migrations, m)
 		}
 	}
-	body.Actions = slices.Concat(offerAction(reach, "Move it…", actions.Migrate, target),
+	if !vm.IsContainer { // that action is a live migration
+		body.Actions = offerAction(reach, "Move it…", actions.Migrate, target)
+	}
+	body.Actions = slices.Concat(body.Actions,
 		offerAction(reach, "Add a rule…", actions.AddRule, target), offerAction(reach, "Reserve cores…", actions.Reserve, target))
 	return page{name: "vm", Title: name, Frame: frame, Body: body}, nil
 }

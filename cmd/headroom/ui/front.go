@@ -92,8 +92,8 @@ func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.T
 
 // clusterTotals are the sums over the hosts that have answered.
 type clusterTotals struct {
-	Hosts, VMs  int
-	CPU, Memory string // empty: not known
+	Hosts, VMs, Containers int
+	CPU, Memory            string // empty: not known
 }
 
 func sumCluster(c *api.Cluster) (t clusterTotals) {
@@ -106,6 +106,7 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 		}
 		t.Hosts++
 		t.VMs += v.VMCount - len(v.VMs)
+		t.Containers += v.ContainerCount
 		demand += v.DemandCores
 		cores += v.UsableCores
 		if v.MemoryUse == nil {
@@ -115,7 +116,11 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 		allocated += v.MemoryUse.AllocatedMiB
 		memory += v.MemoryUse.UsableMiB
 	}
-	t.VMs += len(clustertext.ListVMs(c)) // has a migrating VM once
+	for _, guest := range clustertext.ListVMs(c) { // has a migrating VM once
+		if !guest.IsContainer {
+			t.VMs++
+		}
+	}
 	if cores > 0 {
 		t.CPU = display.Percent(demand/cores) + " of " + display.RoughCores(cores) + " cores"
 	}
@@ -137,7 +142,7 @@ func (b *clusterBody) addFindings(c *api.Cluster, reach actions.Reach) {
 	b.MoreSlowed = len(slowed) - len(b.Slowed)
 	for _, h := range c.Hosts {
 		v := h.Overview
-		if !h.IsAsleep() && (v == nil || len(v.Resources) == 0 || v.VMCount > len(v.VMs)) {
+		if !h.IsAsleep() && (v == nil || len(v.Resources) == 0 || v.CountGuests() > len(v.ListGuests())) {
 			b.Unmeasured++
 		}
 		if v != nil && (len(v.Waiting) > 0 || v.Decision != nil && v.Decision.Action == "advise") {

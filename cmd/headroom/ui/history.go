@@ -133,12 +133,13 @@ func (s *Server) showConsumers(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	key := cmp.Or(query.Get("sort"), historytext.SortKeys[0])
-	if err := historytext.SortConsumers(list.VMs, key); err != nil {
+	guests := list.ListGuests()
+	if err := historytext.SortConsumers(guests, key); err != nil {
 		return page{}, err
 	}
 	body := &consumersBody{Host: query.Get("host"), Picker: newPeriodPicker("/history", query, period),
 		Sorts: listSortTabs(query, historytext.SortKeys, key), Missing: historytext.DescribeMissing(list.Missing)}
-	vms := slices.DeleteFunc(list.VMs, func(c api.Consumer) bool { return body.Host != "" && !slices.Contains(c.Hosts, body.Host) })
+	vms := slices.DeleteFunc(guests, func(c api.Consumer) bool { return body.Host != "" && !slices.Contains(c.Hosts, body.Host) })
 	vms, body.Pager = cutPage(vms, query)
 	body.Table = historytext.TabulateConsumers(vms)
 	linkToPeriod(period, body.Table)

@@ -59,7 +59,7 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		body.Charts = append(body.Charts, newClusterChart(l, all[i:i+1], chosen, now))
 	}
 	if v := host.Overview; v != nil {
-		for _, vm := range v.VMs {
+		for _, vm := range v.ListGuests() {
 			line := newVMLine(host.Name, vm)
 			line.Host = "" // all are here
 			body.VMs = append(body.VMs, line)
@@ -104,7 +104,7 @@ func offerMaintenance(h display.Host, reach actions.Reach, target actions.Argume
 // missesDrainedVM reports whether a VM has recently left in a drain, and is not back.
 func missesDrainedVM(v *api.Overview) bool {
 	return slices.ContainsFunc(v.Migrations, func(m api.Migration) bool {
-		return m.Purpose == "drain" && !slices.ContainsFunc(v.VMs, func(vm api.OverviewVM) bool { return vm.ID == m.VM })
+		return m.Purpose == "drain" && !slices.ContainsFunc(v.ListGuests(), func(vm api.OverviewVM) bool { return vm.ID == m.VM })
 	})
 }
 

@@ -101,7 +101,7 @@ func newHostRow(h display.Host, alerts []api.HealthProblem) hostRow {
 // listSymptoms keeps a host with slowed VMs or a problem from being called OK.
 func listSymptoms(h display.Host, alerts []api.HealthProblem) (notes []display.Note) {
 	slowed, problems := 0, 0
-	for _, vm := range h.Overview.VMs {
+	for _, vm := range h.Overview.ListGuests() {
 		if clustertext.IsSlowed(vm.Loss) {
 			slowed++
 		}

@@ -32,7 +32,7 @@ func (s *Server) locateVM(ctx context.Context, likelyHost, name string) (host st
 		if err != nil {
 			return "", vm, err
 		}
-		list, _ := client.VMs(ctx) // the search of all hosts reports a failure
+		list, _ := client.Guests(ctx) // the search of all hosts reports a failure
 		if i := slices.IndexFunc(list, isWanted); i >= 0 {
 			return host, list[i], nil
 		}

@@ -242,16 +242,17 @@ type page struct {
 
 // frame is what all pages have around their content.
 type frame struct {
-	Cluster   *api.Cluster // nil: it is not known
-	Hosts     int
-	VMs       int
-	Alerts    int
-	Simulated bool
-	ReadOnly  bool
-	Operator  string // whose login or certificate is used; empty: none
-	Notice    string
-	Section   string // of the navigation
-	Now       time.Time
+	Cluster    *api.Cluster // nil: it is not known
+	Hosts      int
+	VMs        int
+	Containers int
+	Alerts     int
+	Simulated  bool
+	ReadOnly   bool
+	Operator   string // whose login or certificate is used; empty: none
+	Notice     string
+	Section    string // of the navigation
+	Now        time.Time
 }
 
 func (s *Server) newFrame(c *api.Cluster, section string) frame {
@@ -262,6 +263,7 @@ func (s *Server) newFrame(c *api.Cluster, section string) frame {
 	if c != nil {
 		f.Hosts, f.Alerts = len(c.Hosts), len(clustertext.ListAlerts(c))
 		f.VMs, f.Simulated = clustertext.CountVMs(c)
+		f.Containers = clustertext.CountContainers(c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

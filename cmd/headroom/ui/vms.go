@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/natural"
 )
@@ -27,12 +28,13 @@ func newVMLine(host string, vm api.OverviewVM) vmLine {
 
 // vmsBody is the page of all VMs.
 type vmsBody struct {
-	Search  string
-	VMs     []vmLine
-	Found   int
-	Sorts   []tab
-	Pager   pager
-	Missing []string
+	Search        string
+	VMs           []vmLine
+	Found         int
+	HasContainers bool
+	Sorts         []tab
+	Pager         pager
+	Missing       []string
 }
 
 // vmOrders compare two VMs for each of vmSortKeys.
@@ -65,8 +67,8 @@ func compareKnown(a, b *float64) int {
 func describeUnlisted(c *api.Cluster) []string {
 	var missing []api.SilentHost
 	for _, h := range c.Hosts {
-		if v := h.Overview; v != nil && v.VMCount > len(v.VMs) {
-			h.Problem = fmt.Sprintf("only the busiest %d of its %d VMs are listed here", len(v.VMs), v.VMCount)
+		if v := h.Overview; v != nil && v.CountGuests() > len(v.ListGuests()) {
+			h.Problem = fmt.Sprintf("only the busiest %d of its %s are listed here", len(v.ListGuests()), display.Guests(v.VMCount, v.ContainerCount))
 		}
 		if h.Problem != "" && !h.IsAsleep() {
 			missing = append(missing, api.SilentHost{Host: h.Name, Problem: h.Problem})
@@ -92,6 +94,7 @@ func (s *Server) showVMs(r *http.Request) (page, error) {
 		}
 	}
 	slices.SortStableFunc(body.VMs, vmOrders[key])
+	body.HasContainers = clustertext.CountContainers(c) > 0
 	body.Found = len(body.VMs)
 	body.VMs, body.Pager = cutPage(body.VMs, query)
 	return page{name: "vms", Title: "VMs", Frame: s.newFrame(c, "vms"), Body: body}, nil

@@ -212,16 +212,17 @@ const importBusyImage = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy && 
 // containerOptions follow `incus launch busy NAME`.
 const containerOptions = " --quiet --no-profiles --storage local --target $HOSTNAME -c security.privileged=true"
 
-// measureContainer measures how a busy container lowers the capacity of its host.
+// measureContainer measures how a busy container changes the demand and the capacity of its host.
 func (p *pair) measureContainer(ctx context.Context) (section, error) {
 	before, err := p.from.Status(ctx)
 	if err := cmp.Or(err, p.from.RunQuietly(ctx, "incus launch busy busy"+containerOptions+" && sleep 60")); err != nil {
 		return section{}, err
 	}
 	after, err := p.from.Status(ctx)
-	out := section{"A container", "The cores that the agent considers available to VMs, " +
-		"before and one minute after a container starts to use a whole CPU. The agent averages over five minutes.",
-		fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores)}
+	out := section{"A container", "The cores that guests demand, of those available to them, " +
+		"before and one minute after a container starts to use a whole CPU.",
+		fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f of %.2f | %.2f of %.2f |\n",
+			before.Host.DemandCores, before.Host.CPUCores, after.Host.DemandCores, after.Host.CPUCores)}
 	return out, cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
 }
 

@@ -59,9 +59,10 @@ func finiteOrZero(value planner.CoreSeconds) float64 {
 }
 
 func describeLoad(h *planner.Host) api.PlannedLoad {
-	load := api.PlannedLoad{VMs: len(h.VMs)}
+	var load api.PlannedLoad
+	load.VMs, _ = h.CountGuests()
 	for i := range h.Incoming {
-		if view.FindVM(h, h.Incoming[i].Need.VM) == nil {
+		if need := &h.Incoming[i].Need; need.Method != planner.MethodRestart && view.FindVM(h, need.VM) == nil {
 			load.VMs++
 		}
 	}

@@ -106,7 +106,7 @@ func ListConsumers(vms []*VM) []api.Consumer {
 			continue
 		}
 		c := api.Consumer{
-			ID: vm.ID, Name: vm.Name, Hosts: append([]string{}, vm.hosts...), VCPUs: vm.LatestSize().VCPUs,
+			ID: vm.ID, Name: vm.Name, IsContainer: vm.IsContainer, Hosts: append([]string{}, vm.hosts...), VCPUs: vm.LatestSize().VCPUs,
 			Cores: *cores, PeakCores: vm.use.CPU.Peak, WaitCS: vm.totals.Wait.Total, WorstWaitShare: vm.totals.Worst.Share,
 			MemoryMiB: cmp.Or(vm.use.GuestMemory.Mean(), vm.use.Resident.Mean()),
 			DiskBps:   vm.use.Disk.Mean(), NetworkBps: vm.use.Network.Mean(), Loss: vm.totals.Lost.Shares(),
@@ -134,13 +134,16 @@ func AssessVMs(a *api.Assessment, vms []*VM, now time.Time) {
 		if !vm.IsRunning {
 			continue
 		}
-		a.RunningVMs++
 		growth := fitTrend(vm.dailyMemory)
 		size := vm.LatestSize()
 		if fullAt := growth.findCrossing(now, growth.latest, size.MemoryMiB); fullAt != nil {
 			a.Growing = append(a.Growing,
 				api.GrowingVM{VM: vm.ID, Name: vm.Name, MemoryMiB: size.MemoryMiB, MiBPerDay: growth.perDay, FullAt: *fullAt})
 		}
+		if vm.IsContainer { // lower limits would free nothing
+			continue
+		}
+		a.RunningVMs++
 		if !hasEnoughHistory(vm.use.CPU) {
 			continue
 		}

@@ -153,8 +153,8 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 		h.MemoryMiB += float64(pages.Memory)
 	}
 	for i := range v.VMs {
-		if dom := &v.VMs[i].Domain; dom.State == platform.Running {
-			h.AllocatedMiB += dom.MaxMemoryMiB
+		if vm := &v.VMs[i]; vm.Domain.State == platform.Running {
+			h.AllocatedMiB += vm.AllocatedMiB()
 		}
 	}
 	table, err := s.reader.ReadHost(r.Grid, append(assessment.ListResourceMetrics(), usage.MetricDemand, api.MetricCPU, api.MetricCPUWait)...)

@@ -76,5 +76,7 @@ func (s *Service) gatherVMs(ctx context.Context, r request) ([]*assessment.VM, [
 // Consumers returns what each VM of the cluster has used.
 func (s *Service) Consumers(ctx context.Context, p api.Period) api.Consumers {
 	vms, missing := s.gatherVMs(ctx, request{Grid: newFineGrid(p, 0)})
-	return api.Consumers{From: p.From.UTC(), To: p.To.UTC(), VMs: assessment.ListConsumers(vms), Missing: missing}
+	out := api.Consumers{From: p.From.UTC(), To: p.To.UTC(), Missing: missing}
+	out.SetGuests(assessment.ListConsumers(vms))
+	return out
 }

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/analysis/usage"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/names"
+	"headroom/agent/platform"
 )
 
 // maxMatches limits the VMs of one name that a host returns.
@@ -45,7 +46,7 @@ func matchEntries(all []usage.Entry, written string, g usage.Grid) (found []usag
 		found = append(found, all[i])
 	}
 	if len(found) == 0 {
-		found = slices.DeleteFunc(slices.Clone(all), func(e usage.Entry) bool { return e.Reference != written })
+		found = slices.DeleteFunc(slices.Clone(all), func(e usage.Entry) bool { return !platform.MatchesReference(e.Reference, written) })
 	}
 	existing := slices.DeleteFunc(slices.Clone(found), func(e usage.Entry) bool {
 		return e.FirstSeen.After(g.End()) || e.LastSeen.Before(g.From)

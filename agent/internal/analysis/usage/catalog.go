@@ -40,7 +40,8 @@ type Entry struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	// Reference is its number under a manager.
-	Reference string `json:"reference,omitempty"`
+	Reference   string `json:"reference,omitempty"`
+	IsContainer bool   `json:"is_container,omitempty"`
 	// FirstSeen is zero if the VM is older than the catalog.
 	FirstSeen time.Time `json:"first_seen,omitzero"`
 	LastSeen  time.Time `json:"last_seen"`
@@ -151,6 +152,7 @@ func (e *Entry) noteVM(now time.Time, vm *vms.VM) (hasChanged bool) {
 		e.HasLocalDisks = vm.Usage.UsesLocalDisks
 	}
 	e.ID, e.Name, e.Reference = dom.ID, dom.Name, dom.Reference
+	e.IsContainer = dom.IsContainer()
 	e.LastSeen, e.IsRunning = now, true
 	return hasChanged
 }

@@ -110,7 +110,11 @@ func (s *Checker) describeCapacity(g *survey.Reports, cluster room.Changed) api.
 	}
 	for _, report := range g.Received {
 		for i := range report.VMs {
-			if vm := &report.VMs[i]; vm.Days < 7 && !vm.Arrives {
+			switch vm := &report.VMs[i]; {
+			case vm.Days >= 7 || vm.Arrives:
+			case vm.Need.Method == planner.MethodRestart:
+				out.YoungContainers++
+			default:
 				out.YoungVMs++
 			}
 		}
@@ -119,8 +123,8 @@ func (s *Checker) describeCapacity(g *survey.Reports, cluster room.Changed) api.
 	return out
 }
 
-// listContainers returns none for a host that a scenario adds.
-func listContainers(g *survey.Reports, host planner.HostID) []string {
+// listUnmeasured returns none for a host that a scenario adds.
+func listUnmeasured(g *survey.Reports, host planner.HostID) []string {
 	for _, report := range g.Received {
 		if report.ID == host {
 			return report.Containers
@@ -133,12 +137,18 @@ func newLosses(g *survey.Reports, losses []room.Loss) []api.Loss {
 	out := make([]api.Loss, len(losses))
 	for i, l := range losses {
 		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: listHomeless(l.Moves), During: l.During}
+		for _, m := range l.Moves {
+			if m.IsContainer {
+				out[i].VMs--
+				out[i].Containers++
+			}
+		}
 		if l.Share > 0 {
 			out[i].Share = api.KnownOrNil(l.Share)
 		}
 		if l.Drain != nil {
 			staying := listHomeless(l.Drain.Moves)
-			for _, name := range listContainers(g, l.Host) {
+			for _, name := range listUnmeasured(g, l.Host) {
 				staying = append(staying, api.HomelessVM{Name: name, Reason: "headroom does not move this guest", IsBound: true})
 			}
 			out[i].Drain = &api.DrainVerdict{Empties: len(staying) == 0, Staying: staying}

@@ -39,6 +39,9 @@ type device map[string]string
 
 const defaultProject = "default"
 
+// payloadCgroups is followed by the name of a container in the path of the cgroup that LXC creates for it.
+const payloadCgroups = "/sys/fs/cgroup/lxc.payload."
+
 // domainReference is Domain.Reference. No name of a project or an instance has a slash.
 func (i *instance) domainReference() string { return i.Project + "/" + i.Name }
 
@@ -97,7 +100,7 @@ func (i *instance) checkState() error {
 	return stateTable.Check(state, safety.Versions{}, guest)
 }
 
-// Domains lists the VMs that run on this host. Containers are none: they count as the host's own load.
+// Domains lists the VMs and containers that run on this host.
 func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
@@ -111,7 +114,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	names := map[string]string{} // by ID
 	for i := range list.instances {
 		in := &list.instances[i]
-		if !c.hasVM(in) || in.domainState() == platform.ShutOff {
+		if !c.hasGuest(in) || in.domainState() == platform.ShutOff {
 			continue
 		}
 		dom := m.newDomain(&c, in, list.operations)
@@ -127,8 +130,10 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 // newUUID makes one in a shell. Incus would make one too, but may fail to start the VM before it does.
 const newUUID = "$(cat /proc/sys/kernel/random/uuid)"
 
-func (c *cluster) hasVM(in *instance) bool {
-	return in.Type == "virtual-machine" && in.Config["volatile.uuid"] != "" && (in.Location == c.nodeName() || !c.server.Environment.IsClustered)
+func (c *cluster) hasVM(in *instance) bool { return in.Type == "virtual-machine" && c.hasGuest(in) }
+
+func (c *cluster) hasGuest(in *instance) bool {
+	return in.Config["volatile.uuid"] != "" && (in.Location == c.nodeName() || !c.server.Environment.IsClustered)
 }
 
 // idOf returns Domain.ID. It is the VM's UUID, which stays when the VM is moved or renamed.
@@ -150,7 +155,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	}
 	c, _ := m.cluster.Last()
 	in, err := getFromAPI[instance](ctx, m, pathOf(list.instances[i].domainReference(), ""))
-	if rest.StatusOf(err) == http.StatusNotFound || err == nil && (idOf(&in) != id || !c.hasVM(&in)) {
+	if rest.StatusOf(err) == http.StatusNotFound || err == nil && (idOf(&in) != id || !c.hasGuest(&in)) {
 		return platform.Domain{}, false, nil
 	}
 	if err != nil {
@@ -165,7 +170,9 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
 	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(), Persistent: true, Migratable: true,
 		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.domainReference())}
-	if dom.State.Live() {
+	if dom.State.Live() && in.Type == "container" {
+		dom.Container = &platform.Container{CgroupDir: payloadCgroups + in.fullName()}
+	} else if dom.State.Live() {
 		dom.PID = m.readPID(in.fullName()) // without it, the sampler says that there is no process
 	}
 	dom.Job = cmp.Or(dom.Job, c.describeUnknown(in))

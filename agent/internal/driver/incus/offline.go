@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"headroom/agent/internal/driver"
@@ -27,7 +28,7 @@ func (c *cluster) hasOfflineGuest(in *instance) bool {
 	return !in.migratesLive() && (in.Location == c.nodeName() || !c.server.Environment.IsClustered)
 }
 
-// ListOffline returns the containers and the stopped VMs of this member.
+// ListOffline returns the stopped instances of this member.
 func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
@@ -44,7 +45,7 @@ func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.
 	}
 	var guests []platform.Domain
 	for i := range instances {
-		if !c.hasOfflineGuest(&instances[i]) {
+		if !c.hasOfflineGuest(&instances[i]) || instances[i].domainState().Live() {
 			continue
 		}
 		guest := m.newDomain(&c, &instances[i], busy)
@@ -58,9 +59,9 @@ func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.
 	return guests, nil
 }
 
-// describeOffline adds the memory limit of a stopped instance or a container, and what keeps it on its member.
+// describeOffline adds the limits of a stopped instance or a container, and what keeps it on its member.
 func describeOffline(dom *platform.Domain, in *instance) {
-	if size, err := parseSize(in.Config["limits.memory"]); err == nil { // else none is reserved
+	if size, err := parseSize(in.Config["limits.memory"]); err == nil { // else it has none, or a share of the host
 		dom.MaxMemoryMiB = size / units.MiB
 		dom.MemoryMiB = dom.MaxMemoryMiB
 	}
@@ -74,9 +75,12 @@ func describeOffline(dom *platform.Domain, in *instance) {
 		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may leave this member, run %s",
 			how, in.formatCommand("config set", "cluster.evacuate=auto")))
 	}
-	if cpus := in.Config["limits.cpu"]; isCPUList(cpus) {
+	cpus := in.Config["limits.cpu"]
+	dom.VCPUs, _ = strconv.Atoi(cpus) // 0: no limit
+	if isCPUList(cpus) {
+		dom.VCPUs = countCPUs(cpus)
 		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: run %s",
-			cpus, in.formatCommand("config set", fmt.Sprint("limits.cpu=", countCPUs(cpus)))))
+			cpus, in.formatCommand("config set", fmt.Sprint("limits.cpu=", dom.VCPUs))))
 	}
 }
 

@@ -71,6 +71,10 @@ func (d *Driver) grantLease(from planner.HostID, ask *request, checked *admissio
 	a.Request.Method = ask.Method
 	a.Space = checked.space
 	r.Arrival = new(a)
+	r.PeakMiB = 0
+	if ask.IsMeasured {
+		r.PeakMiB = ask.Need.MemoryMiB
+	}
 	if err := d.saveRecord(ask.VM, r); err != nil {
 		return newRefusal(negotiate.RefusedIncomplete, "%v", err)
 	}
@@ -96,18 +100,18 @@ func (d *Driver) endLease(from planner.HostID, end *request) {
 
 // confirmArrival checks the source's word that a guest has arrived.
 func (d *Driver) confirmArrival(ctx context.Context, vm planner.VMID, a *arrival) {
-	if a.Request.Method == planner.MethodLive {
+	if a.Request.Method != planner.MethodOffline {
 		d.refreshDomains()
 	} else if place, err := d.manager.FollowMigration(ctx, a.Request); err == nil && place.Node == a.Request.To {
 		d.acceptArrival(vm, a)
 	}
 }
 
-// acceptArrival ends the lease of a guest that the manager has on this node. For a running VM the next
+// acceptArrival ends the lease of a guest that the manager has on this node. For one that runs, the next
 // inventory does that, so that its capacity is never counted as free.
 func (d *Driver) acceptArrival(vm planner.VMID, a *arrival) {
 	d.refreshDomains()
-	if a.Request.Method == planner.MethodLive {
+	if a.Request.Method != planner.MethodOffline {
 		return
 	}
 	d.mu.Lock()

@@ -65,6 +65,7 @@ func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Request.Reference, Node: dep.Request.From, Need: m.Need,
 		Migrations: r.Migrations}
 	ask.Method = m.Method
+	ask.IsMeasured = m.Domain.IsContainer()
 	ask.HasSafetyChecks = true
 	err := d.addWork(func(ctx context.Context) {
 		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])

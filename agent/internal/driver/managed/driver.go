@@ -77,7 +77,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		m.Handle(method, d.answerRequest)
 	}
 	parts, ctx := errgroup.WithContext(ctx)
-	parts.Go(func() error { return d.manager.Run(ctx, d.agent) })
+	parts.Go(func() error { return d.manager.Run(ctx, d.newManagerAgent()) })
 	parts.Go(func() error { d.traceVanished(ctx); return nil })
 	for {
 		select {
@@ -135,10 +135,11 @@ func (d *Driver) isLeaving(guest platform.OtherGuest) bool {
 
 // Lookup returns a VM as the manager has it now.
 func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
-	dom, ok, err := d.manager.Lookup(ctx, id)
+	dom, ok, err := d.manager.Lookup(ctx, d.toManagerID(id))
 	if ok {
 		d.mu.Lock()
 		defer d.mu.Unlock()
+		d.adoptFormerID(&dom)
 		d.completeDomain(&dom)
 	}
 	return dom, ok, err
@@ -148,7 +149,11 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 func (d *Driver) completeDomain(dom *platform.Domain) {
 	// A host of the first release knows no platforms, and refuses a machine type that it lacks.
 	dom.MachineType = d.Traits().Name
-	d.manager.Processor().ClaimVendor(dom)
+	if dom.IsContainer() {
+		d.completeContainer(dom)
+	} else {
+		d.manager.Processor().ClaimVendor(dom)
+	}
 	r := d.records[planner.VMID(dom.ID)]
 	m := &dom.Metadata
 	m.Attempt, m.PreviousHost, m.RecentMigrations = uint64(r.Attempt), string(r.From), slices.Clone(r.Migrations)
@@ -196,7 +201,7 @@ func (d *Driver) CheckIncoming(context.Context, negotiate.PrepareCheck) error {
 
 // EditMetadata changes the rules of a VM, if the manager lets it.
 func (d *Driver) EditMetadata(ctx context.Context, vm planner.VMID, edit func(*platform.Metadata) error) error {
-	dom, ok, err := d.manager.Lookup(ctx, string(vm))
+	dom, ok, err := d.manager.Lookup(ctx, d.toManagerID(string(vm)))
 	switch {
 	case err != nil:
 		return err

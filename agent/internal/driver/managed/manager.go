@@ -48,7 +48,7 @@ type Manager interface {
 	MeasurePool(ctx context.Context, name string) (safety.Pool, error)
 	// CheckMigration returns why the VM must not be ordered to a node at this moment.
 	CheckMigration(ctx context.Context, reference, node string) error
-	// CheckOfflineMigration is CheckMigration for a guest from ListOffline.
+	// CheckOfflineMigration is CheckMigration for a container or a shut-off guest.
 	CheckOfflineMigration(ctx context.Context, o Request) error
 	// StartMigration asks once for a move, and returns the manager's task. Unless the error wraps
 	// ErrRefused, the move may have begun.

@@ -11,9 +11,13 @@ import (
 	"headroom/planner"
 )
 
-// ListOffline returns the shut-off guests, templates and containers of this node.
+// ListOffline returns the shut-off guests and templates of this node.
 func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error) {
-	return d.manager.ListOffline(ctx, nameOrID)
+	guests, err := d.manager.ListOffline(ctx, d.toManagerID(nameOrID))
+	for i := range guests {
+		guests[i].ID = d.toAgentID(guests[i].ID)
+	}
+	return guests, err
 }
 
 // CheckOfflineGuest returns why an order does not fit the current state of its guest.

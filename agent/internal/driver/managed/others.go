@@ -25,6 +25,7 @@ const (
 type sighting struct {
 	vm              planner.VMID
 	name, reference string
+	method          planner.Method
 	// appeared is when it came without a lease; zero if it did not, or once its last host is known.
 	appeared time.Time
 }
@@ -41,6 +42,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	seen := make(map[planner.VMID]sighting, len(domains))
 	for i := range domains {
 		dom := &domains[i]
+		d.adoptFormerID(dom)
 		vm := planner.VMID(dom.ID)
 		s, wasHere := d.seen[vm]
 		isCurrent := asked.After(d.records[vm].SentAway)
@@ -49,6 +51,9 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 		}
 		if wasHere {
 			s.name, s.reference = dom.Name, dom.Reference
+			if dom.IsContainer() {
+				s.method = planner.MethodRestart
+			}
 			seen[vm] = s
 		}
 		d.completeDomain(dom)
@@ -108,7 +113,7 @@ func (d *Driver) traceVanished(ctx context.Context) {
 func (d *Driver) findNewPlace(ctx context.Context, s sighting) (Place, bool) {
 	here := d.info.Load().Node
 	for range traceTries {
-		place, err := d.manager.FollowMigration(ctx, Request{Reference: s.reference, From: here, At: time.Now()})
+		place, err := d.manager.FollowMigration(ctx, Request{Reference: s.reference, From: here, At: time.Now(), Method: s.method})
 		switch {
 		case err != nil || place.IsMoving:
 		case place.IsLive && place.Node != here:

@@ -36,6 +36,11 @@ type record struct {
 	SentAway  time.Time `json:"sent_away,omitzero"`
 	HeldUntil time.Time `json:"held_until,omitzero"`
 
+	// PeakMiB is the memory with which a container has last arrived.
+	PeakMiB float64 `json:"peak_mib,omitempty"`
+	// ManagerID is the manager's ID of the container that has adopted this record's: see adoptFormerID.
+	ManagerID string `json:"manager_id,omitempty"`
+
 	// CancelledBy is the operator who has cancelled the open Departure.
 	CancelledBy string `json:"cancelled_by,omitempty"`
 	// IsCancelDeferred says that its task is still to be stopped, as soon as that is safe.

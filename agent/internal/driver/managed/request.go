@@ -43,6 +43,8 @@ type request struct {
 	Node      string         `json:"node,omitempty"` // of the source
 	Need      negotiate.Need `json:"need,omitzero"`
 	Method    planner.Method `json:"method,omitempty"`
+	// IsMeasured says that Need has the peak of a container's memory. An older agent sends its limit.
+	IsMeasured bool `json:"measured,omitempty"`
 	// HasSafetyChecks is false if the sender is too old to claim CPU flags, networks and files.
 	HasSafetyChecks bool `json:"safety_checks,omitempty"`
 	// IsEvacuation says that the sender is in maintenance, or that the manager has chosen the destination, with kindMoved.

@@ -71,6 +71,7 @@ type Manager struct {
 	options       rest.Cache[options]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]
+	containers    rest.Cache[[]guest]
 	storageStatus rest.Cache[[]storage]
 	storageConfig rest.Cache[[]storage]
 	space         rest.Cache[[]platform.StoragePool]

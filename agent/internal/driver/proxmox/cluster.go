@@ -260,7 +260,8 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	if len(domains) > 0 { // that shows whether the token may migrate
 		_, _, _ = m.Lookup(ctx, domains[0].ID)
 	}
-	return slices.Concat(out, m.diagnoseUnseen(&c, len(domains)), m.diagnoseStray(ctx, &c), m.diagnoseStorage(ctx))
+	list, _ := m.list.Last()
+	return slices.Concat(out, m.diagnoseUnseen(&c, len(list.running)), m.diagnoseStray(ctx, &c), m.diagnoseStorage(ctx))
 }
 
 // diagnoseStray warns of each QEMU process whose VM belongs to another node and is not being migrated.

@@ -49,6 +49,9 @@ type details struct {
 	hostUse    hostUse
 	// hasHistory says that the VM's history needs nothing more of Proxmox VE.
 	hasHistory bool
+	// These are only set for a container.
+	volumes containerVolumes
+	peak    memoryPeak
 }
 
 // precondition is the answer of the check.
@@ -108,13 +111,13 @@ func (m *Manager) onlyReads() bool {
 
 // readDetails fetches the details of a running VM and caches them.
 func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error {
-	d, err := m.fetchDetails(ctx, node, string(g.VMID))
+	d, err := m.fetchDetails(ctx, node, g.reference())
 	d.pid = g.PID
 	d.keptFor = d.maxAge()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.details[g.id]
-	d.hasHistory = old.hasHistory
+	d.hasHistory, d.peak = old.hasHistory, old.peak
 	m.details[g.id] = d
 	if err == nil && old.isForbidden && !d.isForbidden { // the new privilege is likely to cover the other VMs too
 		for id, other := range m.details {
@@ -125,7 +128,7 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 	return err
 }
 
-// fetchDetails makes two calls.
+// fetchDetails makes two calls, or three for a container.
 func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (details, error) {
 	d := details{read: time.Now()}
 	var err error
@@ -134,6 +137,9 @@ func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (det
 		if d.isForbidden = rest.StatusOf(err) == http.StatusForbidden; d.isForbidden {
 			err = nil
 		}
+	}
+	if err == nil && isContainer(reference) {
+		err = m.inspectVolumes(ctx, node, reference, &d)
 	}
 	if err != nil {
 		d.problem = err.Error()
@@ -200,6 +206,9 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 			dom.Block("it uses devices of this node: " + key)
 		}
 	}
+	if d.volumes.blocker != "" {
+		dom.Block(d.volumes.blocker)
+	}
 	dom.Networks = d.listBridges()
 	d.hostUse.addToDomain(dom)
 	speed, _ := strconv.ParseUint(string(d.config["migrate_speed"]), 10, 32)
@@ -224,7 +233,7 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 
 var (
 	cloudInitVolume = regexp.MustCompile(`vm-\d+-cloudinit`)
-	linkedClone     = regexp.MustCompile(`base-\d+-[^/]*/`)
+	linkedClone     = regexp.MustCompile(`base(vol)?-\d+-[^/]*/`)
 )
 
 // addToDomain adds to a VM what holds for all destinations. The check lists all local disks alike, also those that
@@ -295,7 +304,7 @@ func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
 			continue
 		}
 		m.watchLocks(ctx, a, c.node, list.running)
-		switch g, step := m.chooseGuest(list.running); {
+		switch g, step := m.chooseGuest(list.listActive()); {
 		case g == nil, step == stepRefresh && time.Since(refreshed) < backgroundStep:
 			continue
 		case step == stepHistory:

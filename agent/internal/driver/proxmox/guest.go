@@ -24,22 +24,28 @@ import (
 	"headroom/agent/units"
 )
 
-// listing is the VMs of this node.
-type listing struct{ running, stopped []guest }
+// listing is the VMs of this node, and the containers that run.
+type listing struct{ running, stopped, containers []guest }
 
-// guest is a VM, as its node lists it.
+// listActive returns the VMs and containers that run.
+func (l listing) listActive() []guest { return slices.Concat(l.running, l.containers) }
+
+// guest is a VM or a container, as its node lists it.
 type guest struct {
 	VMID       word   `json:"vmid"`
 	Name       word   `json:"name"`
 	PID        number `json:"pid"`
 	CPUs       number `json:"cpus"`
 	Memory     number `json:"maxmem"` // bytes
+	UsedMemory number `json:"mem"`
 	Lock       string `json:"lock"`
 	Tags       word   `json:"tags"`
 	IsTemplate number `json:"template"`
 	Status     string `json:"status"`
 	// QMPStatus is only in the status of one guest. markBackups adds "prelaunch" to a list.
 	QMPStatus string `json:"qmpstatus"`
+
+	isContainer bool
 
 	// These are from the command line of its QEMU, which costs no call and shows no pending change.
 	id        string
@@ -90,7 +96,7 @@ func newDomainID(reference, uuid string) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
-// Domains lists the VMs that run on this node. Containers are none: they count as the host's own load.
+// Domains lists the VMs and containers that run on this node.
 func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
@@ -107,6 +113,9 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 			}
 		}
 		m.markBackups(ctx, c.node, l)
+		if err == nil {
+			l.containers = m.listContainers(ctx, c.node)
+		}
 		return l, err
 	})
 	if err != nil {
@@ -119,6 +128,10 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	for i := range guests {
 		out[i] = m.newDomain(&c, &guests[i], names, interfaces)
 	}
+	names = nameGuests(list.listActive()) // a container does not change the name of a VM
+	for i := range list.containers {
+		out = append(out, m.newContainerDomain(&c, &list.containers[i], names, interfaces))
+	}
 	return out, nil
 }
 
@@ -126,15 +139,16 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err error) {
 	list, _ := m.list.Last()
 	found, err := local.FindGuests(filepath.Join(m.root, "proc"))
-	running := map[word]bool{}
+	running, names := map[word]bool{}, nameGuests(list.listActive())
 	for _, g := range found {
 		vmid := word(g.Name)
 		running[vmid] = true
 		switch r, isKnown := c.resources[vmid]; {
 		case slices.ContainsFunc(list.running, func(listed guest) bool { return listed.VMID == vmid }):
 			continue
-		case g.Kind == platform.GuestContainer && isKnown:
-			g.Name, g.Advice = string(cmp.Or(r.Name, vmid)), fmt.Sprintf("with a restart, run pct migrate %s HOST --restart", vmid)
+		case g.Kind == platform.GuestContainer && (isKnown || names[g.Name] != ""):
+			g.Name = cmp.Or(names[g.Name], string(r.Name), g.Name)
+			g.Advice = fmt.Sprintf("with a restart, run pct migrate %s HOST --restart", vmid)
 		case isKnown:
 			g.Advice = "it has just started, is on its way, or is left of a failed move"
 		default:
@@ -192,6 +206,7 @@ func (g *guest) addAlias(dom *platform.Domain) {
 
 // ForgetDomains drops the list of VMs, and the cluster's resources with the containers.
 func (m *Manager) ForgetDomains() {
+	m.containers.Forget()
 	m.list.Forget()
 	m.cluster.Forget()
 	m.voters.Forget()
@@ -207,7 +222,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	guests := list.running
 	i := slices.IndexFunc(guests, func(g guest) bool { return g.id == id })
 	if i < 0 {
-		return platform.Domain{}, false, nil
+		return m.lookupContainer(ctx, list, id)
 	}
 	c, _ := m.cluster.Last()
 	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, string(guests[i].VMID))+"/status/current")

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/units"
 )
@@ -22,24 +23,34 @@ type row struct {
 	CPU       *number `json:"cpu"` // share of CPUs
 	CPUs      *number `json:"maxcpu"`
 	Memory    *number `json:"memhost"` // bytes
+	Used      *number `json:"mem"`     // as the guest sees it
 	DiskRead  *number `json:"diskread"`
 	DiskWrite *number `json:"diskwrite"`
 	NetIn     *number `json:"netin"`
 	NetOut    *number `json:"netout"`
 }
 
-// importHistory gives a VM that is new to headroom the month that Proxmox VE has kept of it. It makes two calls.
+// importHistory gives a guest that is new to headroom the month that Proxmox VE has kept of it. It makes two calls,
+// and two more for a container.
 func (m *Manager) importHistory(ctx context.Context, a driver.Agent, node string, g *guest) error {
+	created, err := m.findCreation(ctx, node, g)
+	if err != nil {
+		return err
+	}
+	var peaks []row
+	if g.isContainer {
+		if peaks, err = m.fetchRows(ctx, node, g, "cf=MAX&timeframe=week", created); err != nil {
+			return err
+		}
+	}
 	if a.LacksHistory(g.id) {
 		history := means{}
-		// Older rows are those of a VM that had the vmid before.
-		created, _ := strconv.ParseFloat(findProperty(string(m.detailsOf(g.id).config["meta"]), "ctime"), 64)
 		for _, frame := range []string{"month", "day"} { // the finer one replaces the other
-			rows, err := getFromAPI[[]row](ctx, m, guestPath(node, string(g.VMID))+"/rrddata?cf=AVERAGE&timeframe="+frame)
-			if err != nil && rest.StatusOf(err) != http.StatusInternalServerError { // else it has none, and would say so again
+			rows, err := m.fetchRows(ctx, node, g, "cf=AVERAGE&timeframe="+frame, created)
+			if err != nil {
 				return err
 			}
-			maps.Copy(history, averageRows(slices.DeleteFunc(rows, func(r row) bool { return float64(r.Time) < created }), time.Now()))
+			maps.Copy(history, averageRows(rows, time.Now()))
 		}
 		if err := a.ImportHistory(g.id, history.toPoints()); err != nil {
 			a.Logger.Warn("the history that Proxmox VE has kept of a VM is not imported", "vm", g.Name, "err", err)
@@ -49,8 +60,64 @@ func (m *Manager) importHistory(ctx context.Context, a driver.Agent, node string
 	defer m.mu.Unlock()
 	d := m.details[g.id]
 	d.hasHistory = true
+	d.peak = findPeak(peaks)
 	m.details[g.id] = d
 	return nil
+}
+
+// replacingTasks are the types of the tasks after which a vmid belongs to another container.
+var replacingTasks = []string{"vzcreate", "vzdestroy", "qmdestroy"}
+
+// findCreation returns the Unix time at which a guest got its vmid; 0: it is not known. Older rows are those of
+// another guest. Only the tasks of its node tell that of a container.
+func (m *Manager) findCreation(ctx context.Context, node string, g *guest) (created number, _ error) {
+	if !g.isContainer {
+		seconds, _ := strconv.ParseFloat(findProperty(string(m.detailsOf(g.id).config["meta"]), "ctime"), 64)
+		return number(seconds), nil
+	}
+	tasks, err := m.listTasks(ctx, managed.Request{Reference: g.reference(), From: node}, time.Now().AddDate(0, -1, -7))
+	for _, t := range tasks {
+		if slices.Contains(replacingTasks, t.Type) {
+			created = max(created, t.Ended)
+		}
+	}
+	return created, err
+}
+
+// fetchRows returns the rows that end after a time.
+func (m *Manager) fetchRows(ctx context.Context, node string, g *guest, query string, since number) ([]row, error) {
+	rows, err := getFromAPI[[]row](ctx, m, guestPath(node, g.reference())+"/rrddata?"+query)
+	if rest.StatusOf(err) == http.StatusInternalServerError { // it has none, and would say so again
+		return nil, nil
+	}
+	for i := 0; g.isContainer && i < len(rows); i++ {
+		rows[i].Memory = rows[i].Used
+	}
+	return slices.DeleteFunc(rows, func(r row) bool { return r.Time < since }), err
+}
+
+// memoryPeak is the most memory that Proxmox VE has seen a container use.
+type memoryPeak struct {
+	mib float64
+	at  time.Time
+}
+
+// findPeak leaves out the first row, which may begin before the container's creation.
+func findPeak(rows []row) (peak memoryPeak) {
+	for _, r := range rows[min(1, len(rows)):] {
+		if r.Memory != nil && float64(*r.Memory)/units.MiB >= peak.mib {
+			peak = memoryPeak{mib: float64(*r.Memory) / units.MiB, at: time.Unix(int64(r.Time), 0)}
+		}
+	}
+	return peak
+}
+
+// recentMiB returns 0 once the peak is a week old.
+func (p memoryPeak) recentMiB() float64 {
+	if time.Since(p.at) > 7*units.Day {
+		return 0
+	}
+	return p.mib
 }
 
 // means has a value for each signal and step.

@@ -4,23 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
+	"math"
 	"net/url"
 	"regexp"
 	"slices"
-	"strings"
 
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/planner"
 )
-
-// offlineGuest is a shut-off VM, a template or a container.
-type offlineGuest struct {
-	guest
-	reference string
-}
 
 // ListOffline also finds a guest by its vmid. It makes two calls, and two more for each guest that it returns.
 func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error) {
@@ -47,53 +40,64 @@ func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.
 	return domains, ctx.Err()
 }
 
-// fetchOfflineGuests returns the offline guests of a node, and the unique names of all its guests by vmid.
-func (m *Manager) fetchOfflineGuests(ctx context.Context, node string) ([]offlineGuest, map[string]string, error) {
+// fetchOfflineGuests returns the shut-off guests of a node, and the unique names of all its guests by vmid.
+func (m *Manager) fetchOfflineGuests(ctx context.Context, node string) ([]guest, map[string]string, error) {
 	vms, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(node)+"/qemu")
 	if err != nil {
 		return nil, nil, err
 	}
-	containers, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(node)+"/lxc")
+	containers, err := m.fetchContainers(ctx, node)
 	if err != nil {
 		return nil, nil, err
 	}
-	var guests []offlineGuest
+	var guests []guest
 	for _, g := range vms {
 		if g.PID <= 0 {
-			guests = append(guests, offlineGuest{g, string(g.VMID)})
+			guests = append(guests, g)
 		}
 	}
 	for _, g := range containers {
-		guests = append(guests, offlineGuest{g, containerPrefix + string(g.VMID)})
+		if g.Status != "running" {
+			guests = append(guests, g)
+		}
 	}
-	slices.SortFunc(guests, func(a, b offlineGuest) int { return cmp.Compare(a.VMID, b.VMID) })
+	slices.SortFunc(guests, func(a, b guest) int { return cmp.Compare(a.VMID, b.VMID) })
 	return guests, nameGuests(slices.Concat(vms, containers)), nil
 }
 
 var domainIDForm = regexp.MustCompile(`^[0-9a-f-]{36}$`)
 
-// hasID reports whether a guest has a Domain.ID. That costs a call for a VM.
-func (m *Manager) hasID(ctx context.Context, node string, g *offlineGuest, id string) bool {
-	if isContainer(g.reference) || !domainIDForm.MatchString(id) {
-		return g.computeID(nil) == id
+// hasID reports whether a guest has a Domain.ID. That costs a call.
+func (m *Manager) hasID(ctx context.Context, node string, g *guest, id string) bool {
+	if !domainIDForm.MatchString(id) {
+		return false
 	}
-	config, err := m.fetchConfig(ctx, node, g.reference)
+	config, err := m.fetchConfig(ctx, node, g.reference())
 	return err == nil && g.computeID(config) == id
 }
 
-// computeID returns Domain.ID. A VM has the same one while it runs.
-func (g *offlineGuest) computeID(config map[string]word) string {
-	return newDomainID(g.reference, findProperty(string(config["smbios1"]), "uuid"))
+// computeID returns Domain.ID. A guest has the same one while it runs.
+func (g *guest) computeID(config map[string]word) string {
+	if g.isContainer {
+		return newDomainID(g.reference(), findFirstMAC(config))
+	}
+	return newDomainID(g.reference(), findProperty(string(config["smbios1"]), "uuid"))
 }
 
 // describeOffline fetches the details of a guest. If that fails, Domain.Job says why.
-func (m *Manager) describeOffline(ctx context.Context, c *cluster, g *offlineGuest) (platform.Domain, precondition) {
-	d, _ := m.fetchDetails(ctx, c.node, g.reference)
+func (m *Manager) describeOffline(ctx context.Context, c *cluster, g *guest) (platform.Domain, precondition) {
+	d, _ := m.fetchDetails(ctx, c.node, g.reference())
 	d.pid = g.PID
+	g.id = g.computeID(d.config)
+	return m.newOfflineDomain(c, g, d), d.check
+}
+
+// newOfflineDomain describes a guest that does not migrate live: a container, or a shut-off VM.
+func (m *Manager) newOfflineDomain(c *cluster, g *guest, d details) platform.Domain {
 	memory := float64(g.Memory) / units.MiB
 	dom := platform.Domain{
-		ID: g.computeID(d.config), Reference: g.reference, State: platform.ShutOff,
-		VCPUs: int(g.CPUs), MemoryMiB: memory, MaxMemoryMiB: memory,
+		ID: g.id, Reference: g.reference(), State: platform.ShutOff,
+		VCPUs: int(math.Ceil(float64(g.CPUs))), MemoryMiB: memory, MaxMemoryMiB: memory,
 		Persistent: true, Migratable: true, Hardware: platform.Hardware{Platform: c.platformName()},
 	}
 	if g.Status == "running" {
@@ -107,61 +111,12 @@ func (m *Manager) describeOffline(ctx context.Context, c *cluster, g *offlineGue
 	written := readTags(string(g.Tags))
 	c.applyHA(&dom, written)
 	managed.ReadRules(&dom, written)
-	unknownStorage := ""
-	if isContainer(g.reference) {
-		d.check.LocalDisks, unknownStorage = m.listLocalVolumes(ctx, &dom, d.config)
-	}
-	m.applyProtection(c, &dom, &g.guest, d)
-	if unknownStorage != "" && dom.LocalDisks != "" {
+	m.applyProtection(c, &dom, g, d)
+	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" {
 		dom.LocalDisks = fmt.Sprintf("the token cannot see whether its storage %s is shared: "+
-			"use --with-disks, or give the token Datastore.Audit", unknownStorage)
+			"use --with-disks, or give the token Datastore.Audit", d.volumes.unknownStorage)
 	}
-	return dom, d.check
-}
-
-var (
-	volumeKey          = regexp.MustCompile(`^(rootfs|(mp|unused)\d+)$`)
-	containerDeviceKey = regexp.MustCompile(`^dev\d+$`)
-)
-
-// listLocalVolumes returns the volumes of a container that are not known to be shared, and a storage that
-// the token cannot see, if any. It blocks a container that uses a directory or a device of its node.
-func (m *Manager) listLocalVolumes(ctx context.Context, dom *platform.Domain, config map[string]word) (local []localDisk, unknownStorage string) {
-	for _, key := range slices.Sorted(maps.Keys(config)) {
-		value := string(config[key])
-		if containerDeviceKey.MatchString(key) {
-			dom.Block(fmt.Sprintf("its setting %s passes a device of this node through: "+
-				"if the destination has it too, use pct migrate", key))
-		}
-		if !volumeKey.MatchString(key) {
-			continue
-		}
-		first, _, _ := strings.Cut(value, ",")
-		volume := cmp.Or(findProperty(value, "volume"), first)
-		if strings.HasPrefix(volume, "/") {
-			if findProperty(value, "shared") != "1" {
-				dom.Block(fmt.Sprintf("its mount point %s is %s of this node: if all nodes share that, add shared=1 to it", key, volume))
-			}
-			continue
-		}
-		name, _, _ := strings.Cut(volume, ":")
-		s, isVisible := m.findStorage(ctx, name)
-		if s.isShared() {
-			continue
-		}
-		if !isVisible {
-			unknownStorage = name
-			if linkedClone.MatchString(volume) { // Proxmox VE would refuse a local one only after the shutdown
-				dom.Block("it is a linked clone, which only migrates on shared storage: give the token Datastore.Audit to check that")
-			}
-		}
-		disk := localDisk{Volume: volume, Size: number(parseSize(findProperty(value, "size") + "iB"))}
-		if findProperty(value, "replicate") != "0" {
-			disk.MayReplicate = 1
-		}
-		local = append(local, disk)
-	}
-	return local, unknownStorage
+	return dom
 }
 
 // CheckOfflineMigration reads HA and the guest again. An offline migration copies local disks without being asked,
@@ -182,6 +137,7 @@ func (m *Manager) CheckOfflineMigration(ctx context.Context, o managed.Request) 
 	if err != nil {
 		return err
 	}
-	dom, check := m.describeOffline(ctx, &c, &offlineGuest{g, o.Reference})
+	g.isContainer = isContainer(o.Reference)
+	dom, check := m.describeOffline(ctx, &c, &g)
 	return cmp.Or(managed.CheckOfflineGuest(&dom, o), check.checkNode(o.To))
 }

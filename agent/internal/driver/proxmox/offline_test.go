@@ -46,7 +46,7 @@ func TestContainerVolumes(t *testing.T) {
 		`"lxc":[["lxc.mount.entry","/dev/dri dev/dri"]]`:   "its setting lxc",
 	} {
 		guest := readOffline(t, newNode(t, answers{
-			"lxc":     `[{"vmid":200,"name":"dns","status":"running","pid":9}]`,
+			"lxc":     `[{"vmid":200,"name":"dns","status":"stopped"}]`,
 			"storage": `[{"storage":"nas","shared":1},{"storage":"lvm","shared":0}]`,
 			"config":  "{" + config + "}",
 		}), "dns")

@@ -28,7 +28,6 @@ func TestOfflineRepliesDescribeGuests(t *testing.T) {
 		{"120", "check-offline", "120 shut off, 0 disks, to [b]"},
 		{"120", "check-template", "120 shut off, 0 disks, to [b]"},
 		{"120", "check-offline-local-disk", "120 shut off, 1 disks, to [b]"},
-		{"ct200", "check-container", "ct:200 running, 0 disks, to [b]"},
 		{"ct201", "check-container", "ct:201 shut off, 0 disks, to [b]"},
 	} {
 		m := newNode(t, answers{"qemu": `[{"vmid":120}]`, "lxc": readOfflineReply(t, "containers"), "migrate": readOfflineReply(t, c.check)})
@@ -38,6 +37,13 @@ func TestOfflineRepliesDescribeGuests(t *testing.T) {
 		if err != nil || got != c.want {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
+	}
+}
+
+func TestOfflineRepliesDescribeARunningContainer(t *testing.T) {
+	m := newContainerNode(t, answers{"lxc": readOfflineReply(t, "containers"), "migrate": readOfflineReply(t, "check-container")})
+	if g := readContainer(t, m); g.Name != "ct200" || g.Reference != "ct:200" || !g.Migratable || g.Job != "" {
+		t.Errorf("%+v", g)
 	}
 }
 

@@ -90,15 +90,16 @@ func (s *Drainer) AddToHost(h *planner.Host) {
 
 // AddToReport notes in this host's capacity report its drain, and the guests that a drain would leave.
 func (s *Drainer) AddToReport(report *room.Sheet) {
-	guests := s.opts.View.OtherGuests()
 	report.Absence = s.describeAbsence()
-	report.Containers = nameGuests(guests, true)
-	report.ShutOff = nameGuests(guests, false)
 	request, isRequested := s.findRequest()
 	if !isRequested {
 		request.RequestedAt = time.Now()
 	}
-	s.newOwnDrain(request, offlineGuests{}, nil).markVMs(report)
+	own := s.newOwnDrain(request, offlineGuests{}, nil)
+	own.markVMs(report)
+	guests := view.OmitGuests(s.opts.View.OtherGuests(), view.ListContainers(own.check.Host()))
+	report.Containers = nameGuests(guests, true)
+	report.ShutOff = nameGuests(guests, false)
 }
 
 // NewSource returns what this host would have against the migrations of a drain.

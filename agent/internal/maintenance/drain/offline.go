@@ -16,7 +16,7 @@ import (
 // relistTime is how long a drain relies on its list of offline guests while no new one appears.
 const relistTime = 2 * time.Minute
 
-// offlineGuests are the shut-off guests and containers that a drain is to move. The value never changes.
+// offlineGuests are the shut-off guests that a drain is to move. The value never changes.
 type offlineGuests struct {
 	guests []planner.VM
 	// standby are the definitions of VMs that run on other hosts. They stay.
@@ -28,20 +28,13 @@ type offlineGuests struct {
 	err error
 }
 
-func movesOfflineGuests(request orders.Drain) bool {
-	return request.Offline || request.RestartContainers
-}
-
 // listOffline asks the platform for the guests that a drain's options add to it.
 func (s *Drainer) listOffline(ctx context.Context, request orders.Drain) offlineGuests {
-	if !movesOfflineGuests(request) {
+	if !request.Offline {
 		return offlineGuests{}
 	}
 	list := offlineGuests{seen: s.opts.View.OtherGuests(), listedAt: time.Now()}
 	list.guests, list.err = s.opts.ListOffline(ctx, "")
-	list.guests = slices.DeleteFunc(list.guests, func(guest planner.VM) bool {
-		return guest.Method == planner.MethodOffline && !request.Offline || guest.Method == planner.MethodRestart && !request.RestartContainers
-	})
 	return list
 }
 
@@ -68,12 +61,12 @@ func (s *Drainer) listRemaining(list offlineGuests, h *planner.Host) []planner.V
 // DescribeGuests completes the state of a drain with the guests that do not migrate live.
 func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
 	request, isDraining := s.opts.Commands.Draining()
-	if !isDraining || !movesOfflineGuests(request) {
+	if !isDraining || !request.Offline && !request.RestartContainers {
 		return
 	}
-	state.OfflineGuests = len(h.Drain.Guests)
+	settled := listNotLive(h)
+	state.OfflineGuests = len(settled)
 	f := s.following.Load()
-	settled := h.Drain.Guests
 	if f != nil && f.request == request {
 		settled = slices.Concat(settled, f.offline.standby)
 	}
@@ -89,16 +82,22 @@ func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
 		state.Known = false
 	case f.offline.err != nil:
 		state.Known, state.Note = false, f.offline.err.Error()
-	case f.offline.lacksAny(s.opts.View.OtherGuests()):
+	case request.Offline && f.offline.lacksAny(s.opts.View.OtherGuests()):
 		state.Known = false
 	}
 }
 
+// listNotLive returns the guests that the drain of a host moves offline or with a restart.
+func listNotLive(h *planner.Host) []planner.VM {
+	if h.Drain.RestartContainers {
+		return slices.Concat(h.Drain.Guests, view.ListContainers(h))
+	}
+	return h.Drain.Guests
+}
+
 // describeUnmoved returns the host's other guests without those that the drain moves; nil: there are none.
 func (s *Drainer) describeUnmoved(moved []planner.VM) *api.OtherGuests {
-	return DescribeOtherGuests(slices.DeleteFunc(slices.Clone(s.opts.View.OtherGuests()), func(g platform.OtherGuest) bool {
-		return slices.ContainsFunc(moved, func(guest planner.VM) bool { return guest.Name == g.Name })
-	}))
+	return DescribeOtherGuests(view.OmitGuests(s.opts.View.OtherGuests(), moved))
 }
 
 // offlineNotes say in a dry run what happens to a guest that does not migrate live.

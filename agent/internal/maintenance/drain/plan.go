@@ -138,7 +138,8 @@ func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Report
 	i := slices.IndexFunc(g.Received, s.opts.Surveyor.IsOwn)
 	own, h := *g.Received[i], d.check.Host()
 	own.VMs = slices.DeleteFunc(slices.Clone(own.VMs), func(vm room.VM) bool {
-		return slices.Contains(h.Outgoing, vm.Need.VM) && s.runsElsewhere(&g, vm.Need.VM)
+		isLeftRunning := vm.Need.Method == planner.MethodRestart && !d.request.RestartContainers
+		return isLeftRunning || slices.Contains(h.Outgoing, vm.Need.VM) && s.runsElsewhere(&g, vm.Need.VM)
 	})
 	for k := range h.Drain.Guests {
 		own.VMs = append(own.VMs, room.NewOfflineVM(&h.Drain.Guests[k], time.Now()))

@@ -113,7 +113,7 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 	h := d.check.Host()
 	out := api.DrainPlan{Moves: []api.DrainMove{}, Frozen: []string{}, ForS: cmp.Or(d.request.Lasts, room.DefaultAbsence).Seconds(),
 		Now: newWindow(plan.Now), Best: newWindow(plan.Best), Silent: plan.Unreachable, Forced: d.request.Force, During: plan.During, Notes: plan.notes,
-		Others: s.describeUnmoved(slices.Concat(h.Drain.Guests, plan.offline.standby))}
+		Others: s.describeUnmoved(slices.Concat(listNotLive(h), plan.offline.standby))}
 	out.Fits = out.Others == nil || len(out.Others.Running) == 0
 	if r.BeginsIn == 0 {
 		out.Frozen = append(out.Frozen, planner.WhyFrozen(time.Now(), *h, p)...)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/names"
 	"headroom/agent/orders"
 	"headroom/planner"
@@ -119,7 +120,7 @@ func (s *Drainer) watchDeadline() {
 	for _, vm := range slices.Concat(h.VMs, h.Drain.Guests) {
 		left = append(left, vm.Name)
 	}
-	for _, guest := range cmp.Or(s.describeUnmoved(h.Drain.Guests), &api.OtherGuests{}).Running {
+	for _, guest := range cmp.Or(s.describeUnmoved(view.ListContainers(&h)), &api.OtherGuests{}).Running {
 		left = append(left, guest.Name)
 	}
 	if len(left) == 0 {

@@ -48,19 +48,19 @@ type Placement struct {
 	Offers []planner.Offer
 }
 
-// List returns the offline guests that match nameOrID, or all of them if it is empty.
+// List returns the shut-off guests that match nameOrID, or all of them if it is empty.
 func (s *Service) List(ctx context.Context, nameOrID string) ([]planner.VM, error) {
 	if s == nil || s.Lister == nil {
 		return nil, nil
 	}
 	domains, err := s.Lister.ListOffline(ctx, nameOrID)
 	if err != nil {
-		return nil, fmt.Errorf("list shut-off guests and containers: %w", err)
+		return nil, fmt.Errorf("list shut-off guests: %w", err)
 	}
 	guests := make([]planner.VM, len(domains))
 	for i := range domains {
 		guest := s.Describe(&domains[i])
-		guest.Method = driver.MethodOf(&domains[i])
+		guest.Method = planner.MethodOffline
 		guest.Unmovable = cmp.Or(guest.Unmovable, domains[i].AdviseOnly)
 		guest.Busy = domains[i].Job
 		guest.Guarded = true // a guard only protects a live migration
@@ -69,7 +69,7 @@ func (s *Service) List(ctx context.Context, nameOrID string) ([]planner.VM, erro
 	return guests, nil
 }
 
-// Probe asks the candidates whether they can take a guest from List. Set guest.MovesDisks to copy its local disks.
+// Probe asks the candidates whether they can take a container, or a guest from List. Set guest.MovesDisks to copy its local disks.
 func (s *Service) Probe(ctx context.Context, guest planner.VM, candidates []planner.HostID, o Options) Placement {
 	need := planner.NeedOf(guest, s.Host())
 	need.Drain, need.Operator = true, true

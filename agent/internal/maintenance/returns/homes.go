@@ -46,9 +46,10 @@ func (s *Returner) NoteDeparture(id planner.VMID) {
 	s.homes.Edit(func(all map[planner.VMID]keptHome) { delete(all, id) })
 }
 
-// hasOtherGuest reports whether this host has a shut-off guest or a container of some name.
-func (s *Returner) hasOtherGuest(name string) bool {
-	return slices.ContainsFunc(s.opts.View.OtherGuests(), func(g platform.OtherGuest) bool { return room.CutText(g.Name, hostcall.MaxName) == name })
+// hasOtherGuest reports whether this host has a guest of some name whose ID it does not know, such as a shut-off one.
+func (s *Returner) hasOtherGuest(h *planner.Host, name string) bool {
+	others := view.OmitGuests(s.opts.View.OtherGuests(), view.ListContainers(h))
+	return slices.ContainsFunc(others, func(g platform.OtherGuest) bool { return room.CutText(g.Name, hostcall.MaxName) == name })
 }
 
 // awayVM is a guest that is away from its home.
@@ -58,11 +59,11 @@ type awayVM struct {
 	Home planner.HostID `json:"home"`
 }
 
-// answerAwayGuests lists the guests with a home that are in no capacity report, because they are not running VMs.
+// answerAwayGuests lists the guests with a home that are in no capacity report, because they do not run.
 func (s *Returner) answerAwayGuests(context.Context, planner.HostID, struct{}) (guests []awayVM, _ error) {
 	h, homes := s.opts.View.Host(), s.homes.Load()
 	for _, id := range slices.Sorted(maps.Keys(homes)) {
-		if home := homes[id]; view.FindVM(&h, id) == nil && s.hasOtherGuest(home.Name) && len(guests) < api.MaxList {
+		if home := homes[id]; view.FindVM(&h, id) == nil && s.hasOtherGuest(&h, home.Name) && len(guests) < api.MaxList {
 			guests = append(guests, awayVM{VM: id, Name: home.Name, Home: home.Host})
 		}
 	}
@@ -77,7 +78,7 @@ func (s *Returner) dropHomes() {
 	h := s.opts.View.Host()
 	s.homes.Edit(func(all map[planner.VMID]keptHome) {
 		maps.DeleteFunc(all, func(id planner.VMID, k keptHome) bool {
-			isGone := len(h.Missing) == 0 && view.FindVM(&h, id) == nil && !s.hasOtherGuest(k.Name) && time.Since(k.Arrived) > arrivalTime
+			isGone := len(h.Missing) == 0 && view.FindVM(&h, id) == nil && !s.hasOtherGuest(&h, k.Name) && time.Since(k.Arrived) > arrivalTime
 			return isGone || time.Since(k.Since) > returnTime
 		})
 	})

@@ -204,7 +204,7 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 		return returnAnswer{State: api.ReturnMoves, isArriving: true}
 	case slices.Contains(h.Outgoing, id):
 		return returnAnswer{State: api.ReturnMoves, Reason: "it is still leaving"}
-	case own != nil, departures.HasArrived(s.opts.Migrations, id) && s.hasOtherGuest(room.CutText(vm.Name, hostcall.MaxName)):
+	case own != nil, departures.HasArrived(s.opts.Migrations, id) && s.hasOtherGuest(&h, room.CutText(vm.Name, hostcall.MaxName)):
 		return returnAnswer{State: api.ReturnDone}
 	case h.Draining:
 		return returnAnswer{State: api.ReturnStays, Reason: "this host is being drained again"}
@@ -228,6 +228,9 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 		return returnAnswer{State: api.ReturnWaits, Reason: goneAnswer.Reason}
 	case a.IsGone && s.findAgain(ctx, vm):
 		return returnAnswer{State: api.ReturnWaits, Reason: "it has migrated to another host"}
+	case a.IsGone && s.hasLeftByRestart(id): // an agent up to dcd2cc5a may know it by another ID
+		a.State = api.ReturnStays
+		a.Reason = fmt.Sprintf("it was deleted, or an older agent on %s does not recognize it: then use `headroom migrate --restart-containers` there", vm.Host)
 	case errors.Is(err, hostcall.ErrTooOld):
 		return returnAnswer{State: api.ReturnStays, Reason: vm.Host + ": " + err.Error()}
 	case err != nil:
@@ -245,6 +248,11 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 		}
 	}
 	return a
+}
+
+func (s *Returner) hasLeftByRestart(id planner.VMID) bool {
+	last, _ := s.opts.Migrations.LatestOutgoing(string(id))
+	return last.Method == api.MethodRestart
 }
 
 // freeCapacity sends a VM on that another drain has brought here, if it keeps one of this host's own from returning. Two

@@ -215,6 +215,7 @@ func (s *Returner) findReturning(ctx context.Context, h *planner.Host, id planne
 		vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
 		vm.Limits = vm.Home.Limits
 		vm.IsRequested = true
+		vm.SetRestartConsent(vm.Home.RestartContainers)
 	}
 	return vm, nil
 }

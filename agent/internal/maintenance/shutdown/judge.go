@@ -135,7 +135,7 @@ func (j *Judge) judgeQuorum(ctx context.Context, isConfirmed bool) []api.Shutdow
 
 func (j *Judge) judgeGuests(isConfirmed bool) []api.ShutdownObstacle {
 	now := j.opts.View()
-	running := listRunning(now.OtherGuests)
+	running := listRunning(view.OmitGuests(now.OtherGuests, now.Host.VMs))
 	for i := range now.Host.VMs {
 		running = append(running, now.Host.VMs[i].Name)
 	}

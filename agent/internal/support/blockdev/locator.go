@@ -52,6 +52,11 @@ func (l *Locator) Locate(path string) Location {
 	return l.recall(path, func() Location { return l.locatePath(path) })
 }
 
+// LocateNumber returns the location of the block device with a number.
+func (l *Locator) LocateNumber(major, minor uint32) Location {
+	return l.recall(fmt.Sprintf("%d:%d", major, minor), func() Location { return l.locateDevices(l.nameDevice(major, minor)) })
+}
+
 // LocateDataset returns the location of a ZFS pool, dataset or zvol, such as rpool/data.
 func (l *Locator) LocateDataset(dataset string) Location {
 	return l.recall("zfs:"+dataset, func() Location { return l.locateDataset(dataset) })

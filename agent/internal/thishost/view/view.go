@@ -5,6 +5,7 @@
 package view
 
 import (
+	"slices"
 	"time"
 
 	"headroom/agent/host"
@@ -49,4 +50,23 @@ func FindVM(h *planner.Host, id planner.VMID) *planner.VM {
 		}
 	}
 	return nil
+}
+
+// ListContainers returns the containers among the guests of a host.
+func ListContainers(h *planner.Host) (containers []planner.VM) {
+	for i := range h.VMs {
+		if h.VMs[i].IsContainer() {
+			containers = append(containers, h.VMs[i])
+		}
+	}
+	return containers
+}
+
+// OmitGuests returns the other guests of a host without some that are accounted for.
+func OmitGuests(others []platform.OtherGuest, known []planner.VM) []platform.OtherGuest {
+	names := make(map[string]bool, len(known))
+	for i := range known {
+		names[known[i].Name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(others), func(g platform.OtherGuest) bool { return names[g.Name] })
 }

@@ -6,7 +6,7 @@ import (
 	"headroom/agent/api"
 )
 
-// HostVMs are the VMs of one host, or why they are not known.
+// HostVMs are the VMs and containers of one host, or why they are not known.
 type HostVMs struct {
 	Host     string   `json:"host"`
 	VMs      []api.VM `json:"vms"`
@@ -16,7 +16,7 @@ type HostVMs struct {
 
 // ListVMs asks each host that has answered for its overview.
 func ListVMs(ctx context.Context, agent *api.Client, cluster api.Cluster) []HostVMs {
-	listVMs := func(ctx context.Context, host *api.Client) ([]api.VM, error) { return host.VMs(ctx) }
+	listVMs := func(ctx context.Context, host *api.Client) ([]api.VM, error) { return host.Guests(ctx) }
 	hosts := make([]HostVMs, len(cluster.Hosts))
 	for i, r := range AskThroughAgent(ctx, agent, cluster.Hosts, listVMs) {
 		hosts[i] = HostVMs{Host: r.Name, VMs: append([]api.VM{}, r.Value...), IsAsleep: r.State.IsAsleep()}

@@ -21,7 +21,7 @@ func (c *importCmd) listVMs(ctx context.Context) (vms []api.VM, agents map[strin
 		}
 	}
 	if !c.session.CoversAllHosts() {
-		list, err := c.session.Client().VMs(ctx)
+		list, err := c.session.Client().Guests(ctx)
 		addHost(c.session.Client(), list)
 		return vms, agents, err
 	}

@@ -183,9 +183,9 @@ func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) er
 			notes = append(notes, fmt.Sprintf("Warning: %s is excluded: %s.", h.Host, cmp.Or(h.Problem, "its capacity is unknown")))
 			continue
 		}
-		hosts = append(hosts, site.Host{Name: h.Host, Cores: overview.UsableCores, MemoryMiB: overview.MemoryMiB})
+		hosts = append(hosts, newReplayedHost(h.Host, overview))
 		for _, vm := range h.VMs {
-			if slices.Contains(seen, vm.ID) { // it is migrating
+			if vm.IsContainer || slices.Contains(seen, vm.ID) { // a migrating VM is listed twice
 				continue
 			}
 			seen = append(seen, vm.ID)
@@ -207,4 +207,15 @@ func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) er
 		}
 	}
 	return "cluster " + cluster.Name, hosts, notes, nil
+}
+
+// newReplayedHost returns what a host's containers leave of it now. The replay only has guests that migrate live.
+func newReplayedHost(name string, overview *api.Overview) site.Host {
+	const leastShare = 0.01
+	cores, memory := overview.UsableCores, overview.MemoryMiB
+	for _, container := range overview.Containers {
+		cores -= *cmp.Or(container.DemandCores, new(0.0))
+		memory -= container.PeakMemoryMiB
+	}
+	return site.Host{Name: name, Cores: max(cores, leastShare*overview.UsableCores), MemoryMiB: max(memory, leastShare*overview.MemoryMiB)}
 }

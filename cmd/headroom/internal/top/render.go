@@ -92,7 +92,7 @@ func (s *screen) renderTop() []string {
 		simulated = "SIMULATED "
 	}
 	title := fmt.Sprintf("%s  %scluster %s: %s, %s", s.now.Local().Format("15:04:05"), simulated, c.Name,
-		display.Count(len(c.Hosts), "host"), display.Count(vms, "VM"))
+		display.Count(len(c.Hosts), "host"), display.Guests(vms, clustertext.CountContainers(c)))
 	out := []string{s.fit(bold, title)}
 	if s.problem != "" {
 		old := fmt.Sprintf("The agent has not answered since %s. This data is stale. %s", s.since.Local().Format("15:04:05"), s.problem)

@@ -118,7 +118,7 @@ func (s *screen) hostLines() []line {
 		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", "", h.State}}
 		if v := h.Overview; v != nil {
 			peak := display.Peak(v)
-			l.cells = []string{h.Name, fmt.Sprint(v.VMCount), drawBar(v.DemandCores, peak, v.UsableCores),
+			l.cells = []string{h.Name, display.GuestCell(v.VMCount, v.ContainerCount), drawBar(v.DemandCores, peak, v.UsableCores),
 				fmt.Sprintf("%s of %s", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores)),
 				display.OptionalCores(peak), display.MemoryShare(v.MemoryUse), display.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
 		}
@@ -141,7 +141,7 @@ func (s *screen) vmLines() []line {
 	out := make([]line, len(list))
 	for i, vm := range list {
 		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
-			cells: []string{vm.Name, vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
+			cells: []string{display.GuestName(vm.Name, vm.IsContainer), vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
 				display.OptionalCores(vm.DemandCores), display.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), display.Memory(vm.MemoryMiB),
 				display.OptionalMemory(vm.RSSMiB), vm.State}}
 	}

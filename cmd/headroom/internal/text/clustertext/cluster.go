@@ -26,13 +26,23 @@ func CountVMs(c *api.Cluster) (vms int, simulated bool) {
 	return vms + len(ids), simulated
 }
 
+// CountContainers returns how many containers run in a cluster.
+func CountContainers(c *api.Cluster) (n int) {
+	for _, h := range c.Hosts {
+		if h.Overview != nil {
+			n += h.Overview.ContainerCount
+		}
+	}
+	return n
+}
+
 // PlacedVM is a VM with the name of its host.
 type PlacedVM struct {
 	api.OverviewVM
 	Host string
 }
 
-// ListVMs returns the VMs that the hosts list, each once. While one moves two hosts have it, and it counts where it
+// ListVMs returns the VMs and containers that the hosts list, each once. While one moves two hosts have it, and it counts where it
 // runs. Two that both run are not hidden.
 func ListVMs(c *api.Cluster) (out []PlacedVM) {
 	places := map[string]int{} // in out
@@ -40,7 +50,7 @@ func ListVMs(c *api.Cluster) (out []PlacedVM) {
 		if h.Overview == nil {
 			continue
 		}
-		for _, vm := range h.Overview.VMs {
+		for _, vm := range h.Overview.ListGuests() {
 			switch i, isListed := places[vm.ID]; {
 			case !isListed || vm.State == "running" && out[i].State == "running" && !isMoving(c, vm.ID):
 				places[vm.ID], out = len(out), append(out, PlacedVM{vm, h.Name})

@@ -130,7 +130,7 @@ func describeCalm(hosts []display.Host, now time.Time) string {
 			return "If its VMs need more than expected, " + h.Name + " may become overloaded."
 		}
 	}
-	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h display.Host) bool { return h.Overview.VMCount == 0 }) // they forecast nothing
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h display.Host) bool { return h.Overview.CountGuests() == 0 }) // they forecast nothing
 	if len(hosts) == 0 {
 		return ""
 	}

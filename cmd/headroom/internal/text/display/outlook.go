@@ -31,7 +31,7 @@ func DescribeOutlook(h api.Host) string {
 	switch {
 	case h.ShortOf != "":
 		return fmt.Sprintf("contention now (%s)", h.ShortOf)
-	case h.VMs > 0 && !h.Forecast.Ready:
+	case h.VMs+h.Containers > 0 && !h.Forecast.Ready:
 		return "contention unknown"
 	case h.ContentionInS != nil:
 		text = fmt.Sprintf("contention expected in %.0f s (%s, %.0f %%)", *h.ContentionInS, cmp.Or(h.ContentionResource, "cpu"), 100*h.ContentionProbability)
@@ -70,5 +70,5 @@ func FindShortage(v *api.Overview) string {
 
 // LacksForecast reports whether a host cannot tell what its VMs will need.
 func LacksForecast(v *api.Overview) bool {
-	return v.VMCount > 0 && len(v.NotReady) > 0 && ForecastEnd(v).IsZero()
+	return v.CountGuests() > 0 && len(v.NotReady) > 0 && ForecastEnd(v).IsZero()
 }

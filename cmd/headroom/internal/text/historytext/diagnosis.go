@@ -154,10 +154,10 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 		}
 		if i.HostShare > 0 {
 			return fmt.Sprintf("%s because the host itself caused %s of the load.", verdict, display.Percent(i.HostShare)),
-				when + ", the VMs used " + used + describeEffect(vm, i) + ". Look for backups, scrubs, migrations or containers there."
+				when + ", the VMs used " + used + describeEffect(vm, i) + ". Look for backups, scrubs, migrations or unlisted containers there."
 		}
 		return fmt.Sprintf("%s because the host itself used %s cores.", verdict, display.IfKnown(i.HostCores, display.RoughCores)),
-			evidence + ". Look for backups, storage daemons or containers there, and for steal time if the host is itself a VM."
+			evidence + ". Look for backups, storage daemons or unlisted containers there, and for steal time if the host is itself a VM."
 	case api.IncidentOverload:
 		if i.Used < fullShare*i.Limit {
 			return verdict + " during peaks of the host's load.", evidence + ". That load is a mean. No single neighbour stands out."

@@ -1,0 +1,23 @@
+package cgroupstat
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestIdleDevicesAreLeftOut(t *testing.T) {
+	got := parseDevices("7:0 \n8:16 8:0 rbytes=1 wbytes=2 rios=3 wios=4 dbytes=5 dios=6\n")
+	if want := []Device{{Major: 8, ReadBytes: 1, WrittenBytes: 2, Reads: 3, Writes: 4}}; !slices.Equal(got, want) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func FuzzStats(f *testing.F) {
+	f.Add("usage_usec 99999999999999999999\nfull total=-1\nactive_file 7\n8:0 rbytes=1")
+	f.Fuzz(func(t *testing.T, text string) {
+		s, err := parseStats(func(string) (string, error) { return text, nil })
+		if err != nil || s.CPU < 0 || s.Stalled < 0 || s.MemoryBytes >= 1<<53 || len(s.Devices) > maxDevices {
+			t.Errorf("%+v, %v", s, err)
+		}
+	})
+}
