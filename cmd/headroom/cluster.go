@@ -65,7 +65,8 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 		if limits := display.SlotLimits(o.Slots); limits != "" {
 			slots += " (limit: " + limits + ")"
 		}
-		cli.WriteRow(w, h.Name, display.GuestCell(o.VMCount, o.ContainerCount), display.DemandCell(o), display.OptionalCores(display.Peak(o)), display.Cores(o.UsableCores),
+		cli.WriteRow(w, h.Name, display.GuestCell(o.VMCount, o.ContainerCount),
+			display.DemandCell(o), display.OptionalCores(display.Peak(o)), display.Cores(o.UsableCores),
 			display.MemoryUse(o.MemoryUse), display.ContentionCell(o), slots, o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {

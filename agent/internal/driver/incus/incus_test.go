@@ -82,6 +82,7 @@ func newFake(t *testing.T, all ...instance) (*Manager, *fakeDaemon) {
 func readFirst(t *testing.T, m *Manager) platform.Domain {
 	t.Helper()
 	list, err := m.Domains(t.Context())
+	list = slices.DeleteFunc(list, func(d platform.Domain) bool { return d.IsContainer() })
 	if err != nil || len(list) != 1 {
 		t.Fatalf("%+v, %v", list, err)
 	}

@@ -53,3 +53,19 @@ func TestFailedShutdownIsReported(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestRunningContainerIsADomain(t *testing.T) {
+	in := newWeb()
+	in.Type = "container"
+	delete(in.Config, "limits.memory")
+	m, _ := newFake(t, in)
+	all, errList := m.Domains(t.Context())
+	off, errOff := m.ListOffline(t.Context(), "")
+	dom, ok, err := m.Lookup(t.Context(), idOf(&in))
+	if err := errors.Join(errList, errOff, err); err != nil || !ok || len(all) != 1 || len(off) > 0 {
+		t.Fatalf("%d run, %d are shut off: %v", len(all), len(off), err)
+	}
+	if dom.Container.CgroupDir != "/sys/fs/cgroup/lxc.payload.shop_web" || dom.VCPUs != 4 || dom.MaxMemoryMiB != 0 || !dom.Migratable {
+		t.Errorf("%+v", dom)
+	}
+}

@@ -40,7 +40,8 @@ func SortConsumers(list []api.Consumer, key string) error {
 func TabulateConsumers(list []api.Consumer) Table {
 	t := Table{Head: []string{"VM", "Hosts", "vCPUs", "CPU (cores)", "Peak (cores)", "CPU wait", "Memory", "Disk", "Network", "Lost time"}}
 	for _, c := range list {
-		t.addRow(c.ID, display.GuestName(c.Name, c.IsContainer), display.OrAbsent(strings.Join(c.Hosts, ", ")), fmt.Sprint(c.VCPUs), display.Cores(c.Cores), display.Cores(c.PeakCores),
+		t.addRow(c.ID, display.GuestName(c.Name, c.IsContainer), display.OrAbsent(strings.Join(c.Hosts, ", ")),
+			fmt.Sprint(c.VCPUs), display.Cores(c.Cores), display.Cores(c.PeakCores),
 			describeWait(&c), display.OptionalMemory(c.MemoryMiB), display.IfKnown(c.DiskBps, display.Rate), display.IfKnown(c.NetworkBps, display.Rate),
 			display.Loss(c.Loss))
 	}
