@@ -65,10 +65,11 @@ func (a *Agent) openServices() (err error) {
 	if err != nil {
 		return err
 	}
+	evacuator, _ := a.driver.(driver.Evacuator)
 	a.drainer, err = drain.Open(drain.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Round: round, View: viewReader{a}, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
-		Notifier: notifier{a}, Logger: a.log, ListOffline: a.listOfflineGuests, RequestRound: a.requestRound,
+		Notifier: notifier{a}, Logger: a.log, ListOffline: a.listOfflineGuests, Evacuator: evacuator, RequestRound: a.requestRound,
 	})
 	own.Reservations = a.reservations
 	own.Drainer = a.drainer

@@ -50,6 +50,8 @@ type DrainPlan struct {
 	During []string `json:"during,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.
 	Others *OtherGuests `json:"others,omitempty"`
+	// HA is missing unless the maintenance mode of an HA manager would move a guest of the host.
+	HA *Handover `json:"ha,omitempty"`
 	// Shutdown says whether the host may go offline now. It does not affect Fits. It is missing for a planned drain,
 	// and from agents of earlier releases.
 	Shutdown *ShutdownVerdict `json:"shutdown,omitempty"`
@@ -65,6 +67,8 @@ type DrainMove struct {
 	To     string   `json:"to,omitempty"`
 	CopyS  *float64 `json:"copy_s"`
 	Reason string   `json:"reason,omitempty"` // why it would stay
+	// LacksCapacity is true if it would stay only because the other hosts are too full or take no VM.
+	LacksCapacity bool `json:"lacks_capacity,omitempty"`
 	// Method is "offline" or "restart" for a guest that does not migrate live.
 	Method string `json:"method,omitempty" schema:"enum: [offline, restart]"`
 	Note   string `json:"note,omitempty"` // side effects of the migration

@@ -30,6 +30,8 @@ type drainCmd struct {
 	at      momentValue
 
 	ignoreQuorum, ignoreStorage bool
+	leavesToHA                  bool
+	handover                    handoverCheck
 }
 
 const drainLong = `Move all VMs away from this host, for maintenance. The host accepts no VM until
@@ -66,7 +68,11 @@ does not move are listed with what to do about them.
 
 With --wait the exit code is also 5 if a reboot of the empty host is known to harm guests:
 the quorum needs its vote, or Ceph would stop serving I/O. Other risks, such as an NFS server
-on the host, are warnings. --dry-run shows both as warnings.`
+on the host, are warnings. --dry-run shows both as warnings.
+
+Some guests can only be moved by the maintenance mode of Proxmox VE's HA, because of its own
+rules. With --leave-to-ha, --wait and --dry-run succeed if only those are left, and the hosts
+that HA will choose can take them. Then enable that mode, and run the drain with --wait again.`
 
 func (c *drainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -80,6 +86,7 @@ func (c *drainCmd) newCommand() *cobra.Command {
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	addDrainFlags(cmd.Flags(), &c.request)
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
+	cmd.Flags().BoolVar(&c.leavesToHA, "leave-to-ha", false, "succeed when only guests are left that HA's maintenance mode can move safely")
 	cmd.Flags().BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "let --wait succeed although the quorum seems to need the host's vote")
 	cmd.Flags().BoolVar(&c.ignoreStorage, "ignore-storage", false, "let --wait succeed although guests depend on storage that the host serves")
 	cli.AddDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait; the host stays drained")
@@ -104,6 +111,8 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		return fmt.Errorf("%w: --for needs a positive duration", cli.ErrUsage)
 	case c.dryRun && c.wait:
 		return fmt.Errorf("%w: --dry-run cannot be combined with --wait", cli.ErrUsage)
+	case c.leavesToHA && !c.dryRun && !c.wait:
+		return fmt.Errorf("%w: --leave-to-ha needs --wait or --dry-run", cli.ErrUsage)
 	case c.dryRun:
 		return c.showPlan(cmd.Context(), r)
 	}
@@ -112,6 +121,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
 	}
 	writeNotes(c.errOut, d.Quorum.Explain())
+	c.handover = handoverCheck{client: c.useClient(), request: c.request}
 	log := &drainLog{env: c.env, states: map[string]string{}}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context(), log, cmd.Flags().Changed("timeout"))
@@ -120,7 +130,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		c.reportDeletions(cmd.Context(), "")
 		d, err = c.waitUntilEmpty(cmd.Context(), log, true) // the verdict has aged meanwhile
 	}
-	if err == nil && c.wait {
+	if err == nil && c.wait && c.handover.result == nil {
 		err = c.checkReboot(&d)
 	}
 	if err != nil {
@@ -128,7 +138,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	}
 	return c.printResult(d, func(w *tabwriter.Writer) {
 		cli.WriteRow(w, drainSummary(d, c.findTarget()))
-		for _, line := range describeOtherGuests(d.Others) {
+		for _, line := range append(describeOtherGuests(d.Others), c.handover.result.Explain()...) {
 			cli.WriteRow(w, line)
 		}
 		if d.Advice != "" {
@@ -166,6 +176,9 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context, log *drainLog, isTimeoutF
 			}
 		}
 		log.writeChanges(ctx, d)
+		if c.leavesToHA && !d.Done() {
+			return c.handover.isReady(ctx, &d)
+		}
 		return d.Done(), nil
 	})
 	if err != nil && errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded) {

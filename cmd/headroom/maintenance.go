@@ -19,7 +19,11 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 	if err == nil {
 		err = c.printResult(plan, func(w *tabwriter.Writer) { c.writePlan(w, &plan, r) })
 	}
-	if err == nil && !plan.Fits {
+	fits := plan.Fits
+	if c.leavesToHA && plan.HA != nil {
+		fits = plan.HA.Fits
+	}
+	if err == nil && !fits {
 		err = fmt.Errorf("%w: a drain would not empty %s", api.ErrConflict, c.findTarget())
 	}
 	return err

@@ -65,7 +65,7 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 	f.StringArrayVar(&c.exec, "exec", nil, "shell `command` that updates and reboots the empty host")
 	f.StringArrayVar(&c.check, "check", nil, "shell `command` that must succeed before each drain, update and return; it is retried")
 	f.StringArrayVar(&c.isNeeded, "if", nil, "shell `command` that exits with 0 if the host needs the maintenance, and with 1 if not")
-	f.StringArrayVar(&c.before, "before", nil, "shell `command` to run before each drain")
+	f.StringArrayVar(&c.before, "before", nil, "shell `command` to run before each drain; on a host with HA guests, once the drain has moved all that it can")
 	f.StringArrayVar(&c.after, "after", nil, "shell `command` to run when the drain has ended, before the VMs return")
 	f.BoolVar(&c.noReboot, "no-reboot", false, "the command never reboots a host, so skip --reboot-wait")
 	cli.AddDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait,

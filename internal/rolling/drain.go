@@ -26,12 +26,9 @@ func (c *Conductor) drain(ctx context.Context, h *HostRecord) error {
 	if err != nil {
 		return err
 	}
-	if err := c.runCommand(ctx, h, "--before", c.Before); err != nil {
-		return err
-	}
-	if c.Before != nil && !c.record.ownsDrain(&status.Drain) && h.UpdatedAt.IsZero() {
-		if err := c.awaitPrepared(ctx, h); err != nil {
-			return c.undoBefore(ctx, h, asStop(ctx, err))
+	if c.Before != nil {
+		if err := c.prepareHost(ctx, h, c.record.ownsDrain(&status.Drain)); err != nil {
+			return err
 		}
 	}
 	if err := c.requestDrain(ctx, h); err != nil {
@@ -42,6 +39,37 @@ func (c *Conductor) drain(ctx context.Context, h *HostRecord) error {
 	}
 	if c.Drain.DeleteSource { // they need all hosts, and free the paths to which the disks return
 		_, _ = AwaitDeletions(ctx, client, "") // tidyUp retries and reports them
+	}
+	return nil
+}
+
+// prepareHost runs Options.Before. Where that could set off an HA manager, it drains the host first.
+func (c *Conductor) prepareHost(ctx context.Context, h *HostRecord, wasDrained bool) error {
+	drainsFirst := false
+	err := c.await(ctx, h.Name, NotRecovered, func(ctx context.Context) error {
+		plan, err := c.clientOf(h.Name).PreviewDrain(ctx, c.Drain)
+		drainsFirst = plan.HA != nil || c.mayHideHA(ctx, h, &plan)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if drainsFirst {
+		if err := c.requestDrain(ctx, h); err != nil {
+			return err
+		}
+		if err := c.awaitHandover(ctx, h); err != nil {
+			return err
+		}
+	}
+	if err := c.runCommand(ctx, h, "--before", c.Before); err != nil {
+		return err
+	}
+	if wasDrained || !h.UpdatedAt.IsZero() {
+		return nil
+	}
+	if err := c.awaitPrepared(ctx, h); err != nil {
+		return c.undoBefore(ctx, h, asStop(ctx, err), drainsFirst)
 	}
 	return nil
 }
@@ -70,12 +98,18 @@ func (c *Conductor) awaitPrepared(ctx context.Context, h *HostRecord) error {
 	})
 }
 
-// undoBefore runs Options.After for a host that will not be drained, and returns why the run stops.
-func (c *Conductor) undoBefore(ctx context.Context, h *HostRecord, stop *StopError) error {
+// undoBefore runs Options.After for a host that will not be updated, and returns why the run stops.
+func (c *Conductor) undoBefore(ctx context.Context, h *HostRecord, stop *StopError, isDrained bool) error {
 	if ctx.Err() != nil {
 		return stop
 	}
-	if err := c.runCommand(ctx, h, "--after", c.After); err != nil {
+	var err error
+	if isDrained {
+		err = c.restore(ctx, h)
+	} else {
+		err = c.runCommand(ctx, h, "--after", c.After)
+	}
+	if err != nil {
 		return newStop(CommandFailed, "%s; then %s", stop.Reason, asStop(ctx, err).Reason)
 	}
 	if err := c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).checkVMsRun); err != nil {

@@ -68,20 +68,32 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 		if err != nil {
 			return err
 		}
+		if obstacles := c.listInexcusable(ctx, h, &plan); len(obstacles) > 0 {
+			return errors.New(strings.Join(obstacles, "; "))
+		}
 		if obstacles := listObstacles(&plan); len(obstacles) > 0 {
 			// Before may stop the staying VMs. So it must not hear of one that only waits for the last host to settle.
 			blockedSince = cmp.Or(blockedSince, time.Now())
 			isNew := slices.ContainsFunc(staying, func(name string) bool { return !slices.Contains(h.Staying, name) })
-			if c.Before == nil || mayPass(&plan) || isNew && time.Since(blockedSince) < min(settleTime, c.Timeout/2) {
+			if mayPass(&plan) || isNew && time.Since(blockedSince) < min(settleTime, c.Timeout/2) {
 				return errors.New(strings.Join(obstacles, "; "))
 			}
 		}
 		if c.isStorageUnchecked(&plan) {
 			c.report(h.Name, olderAgentNote)
 		}
+		c.reportBackupLosses(h, &plan)
 		h.Staying = staying
 		return c.checkWindow(time.Now(), plan.TakesS)
 	})
+}
+
+func (c *Conductor) reportBackupLosses(h *HostRecord, plan *api.DrainPlan) {
+	for _, migration := range plan.Moves {
+		if migration.BackupLoss != "" {
+			c.report(h.Name, "until "+migration.Name+" returns: "+migration.BackupLoss)
+		}
+	}
 }
 
 func (c *Conductor) wake(ctx context.Context, h *HostRecord) error {
@@ -201,7 +213,7 @@ func (c *Conductor) finishHost(ctx context.Context, h *HostRecord) (api.RollingS
 	if len(h.Away) > 0 {
 		sleep(ctx, listingDelay) // a VM that has died in its return may still be listed
 	}
-	if c.After != nil && len(h.Away) == 0 {
+	if c.After != nil {
 		c.awaitOtherReturns(ctx, h)
 	}
 	return api.StageDone, c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).checkVMsRun)
@@ -213,7 +225,11 @@ func (c *Conductor) awaitOtherReturns(ctx context.Context, h *HostRecord) {
 	changedAt := time.Now()
 	_ = c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { // they may also run elsewhere
 		running, _ := listRunningVMs(ctx, c.clientOf(h.Name)) // without a list, all are away
-		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool { return vm.isAmong(running) || vm.isIn(c.AllowedStopped) })
+		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool {
+			isNamedByReturn := len(h.Away) > 0 && !vm.isIn(h.Staying)
+			return vm.isAmong(running) || vm.isIn(c.AllowedStopped) || isNamedByReturn
+		})
+		h.Strays = slices.DeleteFunc(slices.Clone(away), func(vm VMRecord) bool { return c.record.findHome(vm) != h.Name })
 		if progress.HasAdvanced(ctx, len(away)) {
 			changedAt = time.Now()
 		}

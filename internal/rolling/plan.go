@@ -141,8 +141,13 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 	}
 	plan.Migrations = append(plan.Migrations, plan.drain.Moves...)
 	plan.TakesS = c.estimate(plan.drain.TakesS).Seconds()
+	inexcusable := c.listInexcusable(ctx, h, &plan.drain)
 	switch obstacles := listObstacles(&plan.drain); {
-	case len(obstacles) > 0 && c.Before != nil && len(plan.drain.Frozen) == 0:
+	case len(inexcusable) > 0:
+		plan.Obstacles = append(plan.Obstacles, inexcusable...)
+	case len(obstacles) > 0 && plan.drain.HA != nil && plan.drain.HA.Fits && len(plan.drain.Frozen) == 0:
+		plan.Note = "--before must enable HA's maintenance mode. " + strings.Join(plan.drain.HA.Explain(), " ")
+	case len(obstacles) > 0 && len(plan.drain.Frozen) == 0:
 		plan.Note = "the run stops here unless --before changes this: " + strings.Join(obstacles, "; ")
 	case len(obstacles) > 0:
 		plan.Obstacles = append(plan.Obstacles, obstacles...)
@@ -204,7 +209,7 @@ func isWaiting(migration api.DrainMove) bool { return migration.To == "" && migr
 
 // mayPass reports whether an obstacle of a drain is expected to end by itself.
 func mayPass(plan *api.DrainPlan) bool {
-	return len(plan.Frozen) > 0 || slices.ContainsFunc(plan.Moves, isWaiting)
+	return len(plan.Frozen) > 0 || slices.ContainsFunc(plan.Moves, isWaiting) || plan.HA != nil && plan.HA.HasBegun
 }
 
 // listStaying names the running VMs and containers that cannot leave.

@@ -112,6 +112,7 @@ func (c *Conductor) tidyUp(ctx context.Context) []string {
 		} else if len(h.Away) > 0 && (slices.Contains(c.Skipped, h.Name) || c.returnVMs(ctx, h) != nil || len(h.Away) > 0) {
 			notes = append(notes, fmt.Sprintf("not all VMs of %s have returned: %s; %s tries again", h.Name, strings.Join(h.Away, "; "), command))
 		}
+		notes = append(notes, c.describeStrays(ctx, h)...)
 	}
 	c.lease.update(func(run *api.Rolling) { run.Hosts = c.record.listStages() })
 	for _, err := range c.askEach(c.listAwake(), func(m api.Member, client *api.Client) error { return retryDeletions(ctx, m.Name, client) }) {

@@ -33,7 +33,8 @@ type Options struct {
 	// Hosts are maintained in this order; empty: all. Skipped hosts are neither maintained nor waited for.
 	Hosts, Skipped []string
 	// Update runs while the host is empty. Check must succeed before a drain, before Update and before a return.
-	// Before runs before the drain, and After when the drain has ended.
+	// Before runs before the drain, or on a host with HA guests when the drain has moved all that it can.
+	// After runs when the drain has ended.
 	Update, Check, Before, After Command
 	// IsNeeded says whether a host needs the maintenance; nil: all do.
 	IsNeeded func(ctx context.Context, host Target) (bool, error)
@@ -85,6 +86,8 @@ type HostRecord struct {
 	Staying []string   `json:"staying,omitempty"`
 	// Away says of each VM that has not returned why it has not.
 	Away []string `json:"away,omitempty"`
+	// Strays have left it by other means than its drain, and were not back when the run went on.
+	Strays []VMRecord `json:"strays,omitempty"`
 }
 
 func (h *HostRecord) target() Target {
@@ -94,6 +97,16 @@ func (h *HostRecord) target() Target {
 func (h *HostRecord) hasEnded() bool { return h.Stage == api.StageDone || h.Stage == api.StageSkipped }
 
 func (h *HostRecord) isUnderWay() bool { return h.Stage != api.StagePending && !h.hasEnded() }
+
+// findHome returns the first host on which the run has seen a VM.
+func (r *Record) findHome(vm VMRecord) string {
+	for _, h := range r.Hosts {
+		if vm.isAmong(h.VMs) {
+			return h.Name
+		}
+	}
+	return ""
+}
 
 func (r *Record) hasBegun() bool {
 	return slices.ContainsFunc(r.Hosts, func(h HostRecord) bool { return h.isUnderWay() || h.Stage == api.StageDone })

@@ -21,6 +21,9 @@ type lastCheck struct {
 	Conductor
 	host  HostRecord
 	state api.Drain
+	// drain and plan are its answers about the drain and the dry run.
+	drain api.Drain
+	plan  api.DrainPlan
 }
 
 // runStep ends a step as soon as it waits, and returns what it has waited for or failed with.
@@ -40,7 +43,7 @@ func (l *lastCheck) runStep(t *testing.T, step func(context.Context, *HostRecord
 
 func newLastCheck(t *testing.T) *lastCheck {
 	drained := api.Drain{Draining: true, Known: true, Reason: reasonPrefix + "run"}
-	l := &lastCheck{host: HostRecord{Name: "hv1", Stage: api.StageDraining}, state: drained}
+	l := &lastCheck{host: HostRecord{Name: "hv1", Stage: api.StageDraining}, state: drained, drain: drained, plan: api.DrainPlan{Fits: true}}
 	l.state.Shutdown = &api.ShutdownVerdict{}
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reply := json.NewEncoder(w)
@@ -48,9 +51,11 @@ func newLastCheck(t *testing.T) *lastCheck {
 		case r.URL.Query().Has("shutdown"):
 			_ = reply.Encode(l.state)
 		case resource == "plan":
-			_ = reply.Encode(api.DrainPlan{Fits: true, Shutdown: l.state.Shutdown})
+			plan := l.plan
+			plan.Shutdown = l.state.Shutdown
+			_ = reply.Encode(plan)
 		case resource == "drain":
-			_ = reply.Encode(drained)
+			_ = reply.Encode(l.drain)
 		case resource == "status":
 			_ = reply.Encode(api.Status{Ready: true, Drain: drained, Reboot: &api.RebootStatus{}})
 		case resource == "health":

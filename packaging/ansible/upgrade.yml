@@ -11,8 +11,8 @@
 # next drain would find no host. Upgrade those on all members at once: their VMs run on meanwhile. If you
 # interrupt it during the upgrade, they stay held: `apt-mark showhold` lists them.
 #
-# On a node of Proxmox VE with HA guests, it enables HA's maintenance mode before the drain and disables it after
-# the reboot. HA then moves its own guests, and restarts its containers for that.
+# On a node of Proxmox VE with HA guests, it drains first, then enables HA's maintenance mode for the guests that
+# HA's own rules hold back, and disables it after the reboot. Containers need --restart-containers in headroom_drain_flags.
 #
 # The inventory must know the hosts by the names that `headroom members` shows.
 - name: Wake the hosts that sleep
@@ -72,6 +72,11 @@
     ha_node: "{{ (status.stdout | from_json).host_name.split('.')[0] }}"
     ha_in_maintenance: "lrm {{ ha_node }} (maintenance mode"
     uses_ha: "{{ headroom_ha_maintenance | bool and ha.stdout is search('^service ', multiline=true) }}"
+    drain_plan: "{{ dry_run.stdout | from_json }}"
+    leaves_to_ha: "{{ uses_ha | bool and 'ha' in drain_plan }}"
+    # The drain would fail at an obstacle for which later tasks wait. Older releases lack these flags.
+    drain_overrides: "{{ ['--ignore-quorum', '--ignore-storage'] if 'shutdown' in drain_plan else [] }}"
+    drain_command: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + drain_overrides + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
   tasks:
     - name: Ask whether this host has a drain
       ansible.builtin.command: headroom status --json
@@ -109,13 +114,32 @@
         quiet: true
       when: uses_ha | bool
 
-    - name: Prepare the drain
+    - name: Ask what a drain would do
+      ansible.builtin.command:
+        argv: "{{ ['headroom', 'drain', '--dry-run', '--json'] + headroom_options }}"
+      register: dry_run
+      changed_when: false
+      check_mode: false
+      failed_when: dry_run.stdout == ''
+
+    - name: Stop unless the VMs fit on the other hosts
+      ansible.builtin.assert:
+        that:
+          - drain_plan.ha.fits if leaves_to_ha | bool else drain_plan.fits
+          - drain_plan.now.contention_core_seconds <= headroom_max_contention | float
+        fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run {{ headroom_options | join(' ') }}` says why."
+        quiet: true
+
+    - name: Move the VMs away
+      ansible.builtin.command:
+        argv: "{{ drain_command + (['--leave-to-ha'] if leaves_to_ha | bool else []) }}"
+
+    - name: Leave the rest to HA
+      when: uses_ha | bool and not ansible_check_mode
       block:
-        # This comes first, because a VM that HA keeps on its preferred node would fail the dry run.
         - name: Enable HA's maintenance mode
           ansible.builtin.command:
             argv: [ha-manager, crm-command, node-maintenance, enable, "{{ ha_node }}"]
-          when: uses_ha | bool
 
         - name: Wait until HA has moved its running guests away
           ansible.builtin.command: ha-manager status
@@ -126,43 +150,10 @@
             evacuation.stdout is not search('[(]' ~ ha_node | regex_escape ~ ', (started|starting|migrate|relocate)[)]')
           retries: "{{ headroom_ha_minutes | int * 12 }}"
           delay: 5
-          when: uses_ha | bool and not ansible_check_mode
 
-        - name: Wait for the agent's next list of VMs
-          ansible.builtin.wait_for: {timeout: 15}
-          when: uses_ha | bool
-
-        - name: Ask what a drain would do
+        - name: Wait until the host is empty
           ansible.builtin.command:
-            argv: "{{ ['headroom', 'drain', '--dry-run', '--json'] + headroom_options }}"
-          register: dry_run
-          changed_when: false
-          check_mode: false
-          failed_when: dry_run.stdout == ''
-
-        - name: Stop unless the VMs fit on the other hosts
-          vars:
-            plan: "{{ dry_run.stdout | from_json }}"
-          ansible.builtin.assert:
-            that:
-              - plan.fits
-              - plan.now.contention_core_seconds <= headroom_max_contention | float
-            fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run {{ headroom_options | join(' ') }}` says why."
-            quiet: true
-      rescue:
-        - name: Let HA move its guests back
-          ansible.builtin.command:
-            argv: [ha-manager, crm-command, node-maintenance, disable, "{{ ha_node }}"]
-          when: uses_ha | bool and ha_in_maintenance not in ha.stdout
-        - name: Stop before the drain
-          ansible.builtin.fail: {msg: "{{ ansible_failed_task.name }}: {{ ansible_failed_result.msg | default('failed') }}"}
-
-    - name: Move the VMs away
-      vars:
-        # The drain would fail at an obstacle for which the next tasks wait. Older releases lack these flags.
-        overrides: "{{ ['--ignore-quorum', '--ignore-storage'] if 'shutdown' in dry_run.stdout | from_json else [] }}"
-      ansible.builtin.command:
-        argv: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + overrides + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
+            argv: "{{ drain_command }}"
 
     - name: Wait for a healthy site before the upgrade
       ansible.builtin.import_tasks: gates.yml
@@ -261,3 +252,22 @@
       loop_control: {label: "{{ item.name }}"}
       register: moved
       failed_when: moved.rc not in [0, 5]   # 5: earlier VMs have used up the capacity
+
+    - name: Name the guests that HA has not brought back
+      when: leaves_to_ha | bool and not ansible_check_mode
+      vars:
+        left_to_ha: "{{ drain_plan.ha.guests | map(attribute='name') | list }}"
+      block:
+        - name: Wait for HA's failback
+          ansible.builtin.command: headroom drain --dry-run --json --restart-containers
+          register: present
+          changed_when: false
+          failed_when: false
+          ignore_errors: true        # the next task names them
+          until: present.stdout != '' and left_to_ha is subset((present.stdout | from_json).moves | map(attribute='name') | list)
+          retries: "{{ headroom_ha_minutes | int }}"
+          delay: 10
+        - name: Name those that are still away
+          ansible.builtin.debug:
+            msg: "{{ item }} has not returned to {{ inventory_hostname }}. HA returns only guests with failback."
+          loop: "{{ left_to_ha | difference((present.stdout | default('{}', true) | from_json).get('moves', []) | map(attribute='name') | list) if present.stdout is defined else [] }}"

@@ -28,6 +28,8 @@ type DrainRequest struct {
 	PlacesWaiting bool
 	// Earlier is a plan that this one keeps to as far as it can; nil: there is none.
 	Earlier *DrainPlan
+	// Evacuation is nil unless an HA manager may move the guests that the drain leaves.
+	Evacuation *Evacuation
 }
 
 // newDrainRequest returns the drain that the host is in, or else one that is ordered now.
@@ -47,6 +49,8 @@ type DrainPlan struct {
 	Now, Best Window
 	// During names the other hosts that are drained meanwhile.
 	During []string
+	// Landings has the guests that only the rules of an HA manager hold back.
+	Landings map[planner.VMID]Landing
 
 	fill float64                         // see Cluster.findFill; a later plan keeps it, although the host gets emptier
 	to   map[planner.VMID]planner.HostID // also for the VMs of earlier drains
@@ -121,8 +125,9 @@ func (c *Cluster) packDrains(requests []DrainRequest, a *answers) []*drain {
 		isFreed := func(at *host, o Hold) bool { return o.By == r.Host || at.ID == r.Host }
 		drains[i] = c.withoutExpected(isFreed).beginDrain(r, a)
 	}
-	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].addOfflineGuests(drains[i].packWithConcessions()) }) {
+	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].packBesideEvacuation() }) {
 		drains[i].packed, drains[i].plan = p, drains[i].planMigrations(p)
+		drains[i].addEvacuation()
 	}
 	return drains
 }

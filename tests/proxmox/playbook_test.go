@@ -45,13 +45,16 @@ echo '{'$VERDICT$LATER_STATUS'"host_name":"pve1.example.org","ready":true,
 // TestPlaybookUsesMaintenanceMode checks the order of the upgrade playbook's commands on a node with HA guests.
 func TestPlaybookUsesMaintenanceMode(t *testing.T) {
 	require.Asked(t, require.Ansible)
+	const whole = "drain --wait, enable pve1, drain --wait, undrain, disable pve1, undrain --return"
 	for fits, want := range map[string]string{
-		"true":  "enable pve1, drain --wait, undrain, disable pve1, undrain --return",
-		"false": "enable pve1, disable pve1",
+		"true":                      whole,
+		"false":                     "",
+		`false,"ha":{"fits":false}`: "",
+		`false,"moves":[],"ha":{"fits":true,"guests":[{"name":"web"}]}`: whole,
 	} {
-		got, err := runPlaybook(t, "pve1", "", "FITS="+fits)
-		if got != want || (err == nil) != (fits == "true") {
-			t.Errorf("ran %q, want %q: %v", got, want, err)
+		got, err := runPlaybook(t, "pve1", "headroom_ha_minutes=0", "FITS="+fits)
+		if got != want || (err == nil) != (want == whole) {
+			t.Errorf("with fits:%s it ran %q, want %q: %v", fits, got, want, err)
 		}
 	}
 }

@@ -67,7 +67,6 @@ type Manager struct {
 
 	cluster       rest.Cache[cluster]
 	voters        rest.Cache[voters]
-	groups        rest.Cache[[]haGroup]
 	options       rest.Cache[options]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]

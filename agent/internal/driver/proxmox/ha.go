@@ -26,9 +26,8 @@ type highAvailability struct {
 	hasMaster, isDisarmed bool
 	services              map[string]service // that HA acts on, by an ID such as "vm:100"
 	rules                 []haRule           // that are in force
-	// lacksRules says that this version has groups instead.
+	// lacksRules says that this version has groups, from which the rules are derived.
 	lacksRules bool
-	groups     []haGroup
 }
 
 // service is an entry of HA's status: a guest, or else a node's resource manager.
@@ -56,6 +55,16 @@ type haRule struct {
 	Affinity  string                     `json:"affinity"`
 	Disable   number                     `json:"disable"`
 	Errors    map[string]json.RawMessage `json:"errors"` // HA ignores a rule that has some
+	isGroup   bool
+}
+
+func (r *haRule) covers(id string) bool { return slices.Contains(strings.Split(r.Resources, ","), id) }
+
+func (r *haRule) describe() string {
+	if r.isGroup {
+		return "HA group " + string(r.Name)
+	}
+	return "HA rule " + string(r.Name)
 }
 
 // haGroup is what version 8 has in place of a node affinity rule.
@@ -66,15 +75,29 @@ type haGroup struct {
 	NoFailback number `json:"nofailback"`
 }
 
-// findGroup returns the zero value for a guest without a group.
-func (ha *highAvailability) findGroup(s *service) haGroup {
-	if i := slices.IndexFunc(ha.groups, func(g haGroup) bool { return g.Name == s.Group }); i >= 0 {
-		return ha.groups[i]
+// convertGroups turns groups into node affinity rules, as the upgrade to version 9 does.
+func (ha *highAvailability) convertGroups(groups []haGroup) {
+	for _, g := range groups {
+		var members []string
+		for id, s := range ha.services {
+			if s.Group != g.Name {
+				continue
+			}
+			if g.NoFailback != 0 {
+				s.Failback = new(number)
+			}
+			ha.services[id] = s
+			members = append(members, id)
+		}
+		ha.rules = append(ha.rules, haRule{
+			Name: g.Name, Type: "node-affinity", Resources: strings.Join(members, ","), Nodes: g.Nodes, Strict: g.Restricted, isGroup: true,
+		})
 	}
-	return haGroup{}
 }
 
-// priorityOf returns -1 for a node that is not in the list of a rule or group.
+// unlisted is the priority of a node that a rule does not name.
+const unlisted = -1
+
 func priorityOf(nodes word, node string) int {
 	for entry := range strings.SplitSeq(string(nodes), ",") {
 		if name, text, _ := strings.Cut(entry, ":"); name == node {
@@ -82,21 +105,20 @@ func priorityOf(nodes word, node string) int {
 			return priority
 		}
 	}
-	return -1
+	return unlisted
 }
 
 func (s *service) hasFailback() bool { return s.Failback == nil || *s.Failback != 0 }
 
 // failsBack reports whether HA moves a guest from one node to another by itself, because it prefers that.
 func (ha *highAvailability) failsBack(s *service, from, to string) bool {
-	group := ha.findGroup(s)
-	nodes := group.Nodes
+	var nodes word
 	for _, r := range ha.rules {
-		if r.Type == "node-affinity" && r.Affinity != "negative" && slices.Contains(strings.Split(r.Resources, ","), s.ID) {
+		if r.Type == "node-affinity" && r.Affinity != "negative" && r.covers(s.ID) {
 			nodes = r.Nodes
 		}
 	}
-	return s.hasFailback() && group.NoFailback == 0 && priorityOf(nodes, to) > priorityOf(nodes, from)
+	return s.hasFailback() && priorityOf(nodes, to) > priorityOf(nodes, from)
 }
 
 // closedMode finds the mode of a node's resource manager, which is only in the text of its status.
@@ -122,13 +144,17 @@ func (ha *highAvailability) adviseDrain(node string) string {
 	if len(ha.services) == 0 || ha.closed[node] != "" {
 		return ""
 	}
-	return fmt.Sprintf("HA may still move guests to %s: before a reboot, run `%s enable %[1]s`", node, maintenanceCommand)
+	return fmt.Sprintf("HA may still move guests to %s: once `headroom drain --wait --leave-to-ha` has succeeded, run `%s enable %[1]s`", node, maintenanceCommand)
 }
+
+func (s *service) shouldRun() bool { return s.Wanted == "started" || s.Wanted == "enabled" }
+
+func (c *cluster) isOpen(node string) bool { return c.online[node] && c.ha.closed[node] == "" }
 
 // isSettled reports whether HA has a guest in the state that it is asked to have, and that the guest really has.
 func (s *service) isSettled(isRunning bool) bool {
 	if isRunning {
-		return s.CRMState == "started" && (s.Wanted == "started" || s.Wanted == "enabled")
+		return s.CRMState == "started" && s.shouldRun()
 	}
 	return s.CRMState == "stopped" && (s.Wanted == "stopped" || s.Wanted == "disabled")
 }
@@ -161,9 +187,8 @@ func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
 	}
 	rules, err := getFromAPI[[]haRule](ctx, m, "/cluster/ha/rules")
 	if ha.lacksRules = rest.StatusOf(err) == http.StatusNotImplemented; ha.lacksRules {
-		ha.groups, err = m.groups.Get(ctx, optionsAge, func(ctx context.Context) ([]haGroup, error) {
-			return getFromAPI[[]haGroup](ctx, m, "/cluster/ha/groups")
-		})
+		groups, err := getFromAPI[[]haGroup](ctx, m, "/cluster/ha/groups")
+		ha.convertGroups(groups)
 		return ha, err
 	}
 	ha.rules = slices.DeleteFunc(rules, func(r haRule) bool { return r.Disable != 0 || len(r.Errors) > 0 })
@@ -180,15 +205,12 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 	if !s.isSettled(dom.State != platform.ShutOff) {
 		dom.Job = cmp.Or(dom.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued"))
 	}
-	if s.Group != "" && c.ha.lacksRules {
-		c.applyGroup(dom, &s)
-	}
 	for _, r := range c.ha.rules {
 		members := strings.Split(r.Resources, ",")
 		if !slices.Contains(members, id) {
 			continue
 		}
-		place := "HA rule " + string(r.Name)
+		place := r.describe()
 		switch {
 		case r.Type == "node-affinity" && r.Affinity == "negative":
 			for entry := range strings.SplitSeq(string(r.Nodes), ",") {
@@ -215,17 +237,6 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 	}
 }
 
-// applyGroup keeps a VM of version 8 from migrating, and says where HA could restart it.
-func (c *cluster) applyGroup(dom *platform.Domain, s *service) {
-	dom.BlockMigration(fmt.Sprintf("it is in the HA group %s, and headroom migrates only by the HA rules of Proxmox VE 9", s.Group))
-	group := c.ha.findGroup(s)
-	for _, node := range slices.Sorted(maps.Keys(c.online)) {
-		if group.Restricted != 0 && priorityOf(group.Nodes, node) < 0 {
-			refuseNode(dom, node, fmt.Sprintf("the restricted HA group %s lacks %s", s.Group, node))
-		}
-	}
-}
-
 // describePartner says why a VM stays that HA keeps together with another guest. One order would move them
 // all: without a lease or a check, with their local disks, and a container with a restart.
 func describePartner(id string) string {
@@ -236,11 +247,14 @@ func describePartner(id string) string {
 // back to the best nodes that are online, whether the rule is strict or not.
 func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule) (out []api.Rule) {
 	var listed, best []string
-	highest := -1
+	highest := unlisted
 	for entry := range strings.SplitSeq(string(r.Nodes), ",") {
 		node, text, _ := strings.Cut(entry, ":")
 		priority, _ := strconv.Atoi(text)
-		if listed = append(listed, node); !c.online[node] || c.ha.closed[node] != "" || priority < highest {
+		listed = append(listed, node)
+		// A drain that competed with the maintenance mode for a guest would change where HA sends the others.
+		awaitsHA := node == c.node && s.CRMState == "started"
+		if !c.isOpen(node) && !awaitsHA || priority < highest {
 			continue
 		}
 		if priority > highest {
@@ -268,7 +282,7 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 	// A tag that names more hosts must not widen the rule.
 	for _, node := range slices.Sorted(maps.Keys(c.online)) {
 		if level == "must" && node != c.node && !slices.Contains(allowed, node) {
-			refuseNode(dom, node, fmt.Sprintf("HA rule %s keeps it on %s", r.Name, strings.Join(allowed, ", ")))
+			refuseNode(dom, node, fmt.Sprintf("%s keeps it on %s", r.describe(), strings.Join(allowed, ", ")))
 		}
 	}
 	return out
@@ -276,17 +290,19 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 
 // describeOnlyNode says how a guest can leave although a node affinity rule keeps it on this node.
 func (c *cluster) describeOnlyNode(dom *platform.Domain, r *haRule, listed []string) string {
-	why := fmt.Sprintf("HA rule %s keeps it on %s", r.Name, c.node)
+	why := fmt.Sprintf("%s keeps it on %s", r.describe(), c.node)
 	hasAlternative := r.Strict == 0 || slices.ContainsFunc(listed, func(node string) bool {
-		return node != c.node && c.online[node] && c.ha.closed[node] == ""
+		return node != c.node && c.isOpen(node)
 	})
 	switch {
 	case !hasAlternative:
-		return why + ": add an available node to that strict rule"
+		return why + ": add an available node to it"
 	case dom.State == platform.ShutOff:
 		return fmt.Sprintf("%s: first run `%s enable %s`", why, maintenanceCommand, c.node)
+	case c.ha.closed[c.node] != "":
+		return "HA's maintenance mode is about to move it"
 	}
-	return fmt.Sprintf("%s: HA migrates it if you run `%s enable %s`", why, maintenanceCommand, c.node)
+	return fmt.Sprintf("%s: once `headroom drain --wait --leave-to-ha` has succeeded, run `%s enable %s`", why, maintenanceCommand, c.node)
 }
 
 func refuseNode(dom *platform.Domain, node, why string) {

@@ -62,3 +62,47 @@ func TestMigrationsByHAAreToldFromManualOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestEvacuationFollowsTheRules(t *testing.T) {
+	for rule, want := range map[string]string{
+		"":                         "[b c] false",
+		nodeRule("a", 0):           "[b c] true",
+		nodeRule("a:3,b:1,c:2", 1): "[c] true",
+		nodeRule("a,b", 0):         "[b] false",
+		nodeRule("a", 1):           "",
+		`[{"rule":"r","type":"node-affinity","affinity":"negative","resources":"vm:100","nodes":"b"}]`: "[c] false",
+	} {
+		evacuation, err := newNode(t, answers{"ha": haStatus("a", "active"), "rules": rule}).DescribeEvacuation(t.Context(), nil)
+		got := ""
+		if evacuation != nil {
+			got = fmt.Sprint(evacuation.Guests[0].Hosts, evacuation.Guests[0].Hold != "")
+		}
+		if got != want || err != nil {
+			t.Errorf("%s: the hosts and the hold are %q, want %q: %v", rule, got, want, err)
+		}
+	}
+}
+
+func TestGroupIsANodeAffinity(t *testing.T) {
+	for group, want := range map[haGroup]string{
+		{Nodes: "a,b,c"}:                  "bc",
+		{Nodes: "a,b"}:                    "b",
+		{Nodes: "a:2,b:1"}:                "",
+		{Nodes: "a:2,b:1", NoFailback: 1}: "bc",
+		{Nodes: "a:2,b:1", NoFailback: 1, Restricted: 1}: "b",
+	} {
+		c := cluster{node: "a", online: map[string]bool{"a": true, "b": true, "c": true}}
+		c.ha.services = map[string]service{"vm:100": {ID: "vm:100", Group: "g", CRMState: "started", Wanted: "started"}}
+		group.Name = "g"
+		c.ha.convertGroups([]haGroup{group})
+		allowed := ""
+		for _, node := range []string{"b", "c"} {
+			if c.whyHAForbids("100", node) == "" {
+				allowed += node
+			}
+		}
+		if allowed != want {
+			t.Errorf("%+v allows %q, want %q", group, allowed, want)
+		}
+	}
+}

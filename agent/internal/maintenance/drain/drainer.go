@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/support/work"
 	"headroom/agent/internal/thishost/view"
@@ -40,6 +41,8 @@ type Options struct {
 	Logger       *slog.Logger
 	// ListOffline describes a guest that cannot migrate live, or all of them if id is empty. It queries the platform.
 	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)
+	// Evacuator is nil if the platform has no HA manager.
+	Evacuator driver.Evacuator
 	// RequestRound lets the planner continue a drain now.
 	RequestRound func()
 }

@@ -146,6 +146,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 func (s *Drainer) renewPlan(ctx context.Context, request orders.Drain, offline offlineGuests, earlier *followedPlan) (*madePlan, error) {
 	r := room.DrainRequest{Lasts: room.DefaultAbsence, OrderedAt: cmp.Or(request.OrderedAt, request.At)}
 	r.IsOptional = request.IsAutomatic
+	r.Evacuation, _ = s.readEvacuation(ctx) // it only guides the placement, and the handover is checked again
 	if ends := request.EndsAt(); ends.After(time.Now()) {
 		r.Lasts = time.Until(ends)
 	}

@@ -42,6 +42,9 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		return api.DrainPlan{}, fmt.Errorf("%w: %w", api.ErrConflict, offline.err)
 	}
 	request := s.newPreviewRequest(drainRequest, offline, r.EmptyBy != nil)
+	if request.Evacuation, err = s.readEvacuation(ctx); err != nil {
+		return api.DrainPlan{}, fmt.Errorf("%w: %w", api.ErrConflict, err)
+	}
 	plan, err := s.makePlan(ctx, drainRequest, offline, request, s.opts.Hosts.ListPeers())
 	if err != nil {
 		return api.DrainPlan{}, err
@@ -119,10 +122,12 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 		out.Frozen = append(out.Frozen, planner.WhyFrozen(time.Now(), *h, p)...)
 		out.Fits = out.Fits && (h.Paused == "" || len(plan.Moves) == 0)
 	}
+	hasPeers := len(plan.Received)+len(plan.Unreachable) > 1
 	var leaving []planner.DrainStep
 	recent := s.opts.View.Host().Learned.Recent
 	for _, m := range plan.Moves {
 		migration := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
+		migration.LacksCapacity = m.To == "" && !m.IsBound && hasPeers
 		if why := d.whyWaits(&m); why != "" && r.BeginsIn == 0 {
 			migration.To, migration.Reason, migration.Note = "", why, "then it goes to "+m.HostName
 		}
@@ -136,6 +141,7 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 		migration.Note = joinNotes(migration.Note, m.BackupLoss)
 		out.Moves, out.Fits = append(out.Moves, migration), out.Fits && migration.To != ""
 	}
+	plan.describeHandover(&out, r.Evacuation)
 	out.TakesS = d.check.PredictDuration(leaving).Seconds()
 	return out
 }

@@ -1,0 +1,52 @@
+package rolling
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"headroom/agent/api"
+)
+
+func TestBeforeWaitsForASafeHandover(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*lastCheck)
+		runs   bool
+	}{
+		"only held guests are left": {func(*lastCheck) {}, true},
+		"a guest can still leave":   {func(l *lastCheck) { l.plan.Moves[0].To = "hv2" }, false},
+		"a guest waits":             {func(l *lastCheck) { l.plan.Moves[0].Note = "then HA can move it" }, false},
+		"a migration runs":          {func(l *lastCheck) { l.drain.Outgoing = 1 }, false},
+		"capacity is lacking":       {func(l *lastCheck) { l.plan.Moves[0].LacksCapacity = true }, false},
+		"a landing is unsafe":       {func(l *lastCheck) { l.plan.HA.Obstacles = []string{"no replica"} }, false},
+		"the agent cannot tell":     {func(l *lastCheck) { l.plan.HA, l.state.Shutdown = nil, nil }, false},
+	} {
+		l := newLastCheck(t)
+		l.HasQuorum = func(string) bool { return true }
+		l.drain.VMs = 1
+		l.plan = api.DrainPlan{Moves: []api.DrainMove{{Name: "web"}}, HA: &api.Handover{}}
+		hasRun := false
+		l.Before = func(context.Context, Target) error {
+			hasRun = true
+			return errors.New("the test ends here")
+		}
+		c.change(l)
+		if obstacle := l.runStep(t, l.drainAndUpdate); hasRun != c.runs {
+			t.Errorf("%s: --before has run: %v; %s", name, hasRun, obstacle)
+		}
+	}
+}
+
+func TestBeforeExcusesNoLackOfCapacity(t *testing.T) {
+	for _, lacksCapacity := range []bool{false, true} {
+		l := newLastCheck(t)
+		l.Before = succeed
+		l.plan = api.DrainPlan{Moves: []api.DrainMove{{Name: "web", LacksCapacity: lacksCapacity}}}
+		if obstacles := l.planHost(t.Context(), &l.host).Obstacles; (len(obstacles) > 0) != lacksCapacity {
+			t.Errorf("the dry run has the obstacles %q if a lack of capacity is %v", obstacles, lacksCapacity)
+		}
+		if obstacle := l.runStep(t, l.awaitDrainable); (obstacle != "") != lacksCapacity {
+			t.Errorf("the run has the obstacle %q if a lack of capacity is %v", obstacle, lacksCapacity)
+		}
+	}
+}
