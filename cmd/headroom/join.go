@@ -352,6 +352,10 @@ func (e *env) enableAgent(ctx context.Context) error {
 	if err := restartAgent(ctx); err != nil {
 		return err
 	}
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-enabled", "headroom.service").Output() // it fails for most other states
+	if string(state) == "enabled\n" {
+		return nil // enabling it again would reload systemd
+	}
 	if err := controlService(ctx, "enable"); err != nil {
 		cli.WriteRow(e.errOut, "The agent may not start at boot: "+err.Error())
 	}
