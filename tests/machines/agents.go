@@ -25,6 +25,8 @@ reserve_memory_mib = 0
 max_rtt = "0s"
 max_offer_age = "1m"
 max_blackout = "1m"
+[migration]
+no_progress = "5m"
 [mesh]
 stable_after = "5s"
 `
@@ -179,6 +181,7 @@ func (m *Machine) retry(ctx context.Context, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	for {
+		began := time.Now()
 		err := check()
 		if err == nil {
 			return nil
@@ -189,7 +192,7 @@ func (m *Machine) retry(ctx context.Context, check func() error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s after %v: %w", m.Name(), readyLimit, err)
-		case <-time.After(2 * time.Second): // each command costs an emulated processor much
+		case <-time.After(PauseAfter(began)):
 		}
 	}
 }

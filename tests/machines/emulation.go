@@ -1,5 +1,7 @@
 package machines
 
+import "time"
+
 // AvoidFirstCPU runs libvirt's KVM guests on the second CPU. Whenever any emulated CPU restores its FPU state, QEMU
 // rewrites a word of the first CPU without a lock (cpu_clear_ignne). That word also says whether the CPU runs a nested
 // guest, so a guest there can hang or reset the machine. Installing the package makes systemd read the file.
@@ -8,3 +10,9 @@ const AvoidFirstCPU = `mkdir -p /etc/systemd/system/machine-.scope.d &&
 
 // SkipAptHooks keeps apt from indexing the manual pages and starting debconf at each installation. Both are slow on an emulated CPU.
 const SkipAptHooks = "rm -f /var/lib/man-db/auto-update /etc/apt/apt.conf.d/70debconf"
+
+// PauseAfter returns the pause before a check that began at some time is repeated. A command can take seconds of an
+// emulated CPU, which the work that it waits for needs.
+func PauseAfter(began time.Time) time.Duration {
+	return min(time.Second+2*time.Since(began), 6*time.Second)
+}

@@ -30,6 +30,9 @@ func requireMachines(t *testing.T) {
 const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 	printf '[Service]\nTimerSlackNSec=50ms\n' > /etc/systemd/system/headroom.service.d/timers.conf`
 
+// collectGarbageLater spares the short-lived commands most runs of Go's garbage collector. The agent keeps the default.
+const collectGarbageLater = "sed -i '1i export GOGC=800' /root/.bashrc"
+
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
@@ -58,6 +61,7 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 	for _, m := range g.Machines() {
 		run(t, m, machines.SkipAptHooks)
 		run(t, m, coalesceTimers)
+		run(t, m, collectGarbageLater)
 		if m.Release != machines.BookwormXen {
 			run(t, m, machines.AvoidFirstCPU)
 		}
@@ -142,6 +146,7 @@ func waitUntil(t *testing.T, limit time.Duration, check func(context.Context) er
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	for {
+		began := time.Now()
 		err := check(ctx)
 		if err == nil {
 			return
@@ -149,7 +154,7 @@ func waitUntil(t *testing.T, limit time.Duration, check func(context.Context) er
 		select {
 		case <-ctx.Done():
 			t.Fatalf("not within %v: %v", limit, err)
-		case <-time.After(time.Second):
+		case <-time.After(machines.PauseAfter(began)):
 		}
 	}
 }
