@@ -4,5 +4,6 @@
 // The package needs what the lab needs (root, libvirt and QEMU). If something is missing,
 // the tests are skipped and say why.
 //
-// All tests share one lab and run one after another, because they measure CPU time.
+// All tests share one lab and run one after another, because some measure CPU time. .ci/test lists the
+// others, and runs them in further processes at the same time.
 package e2e
