@@ -109,8 +109,9 @@ func (f *fleet) startRestart() {
 	}
 }
 
+// In mode auto, web would make way for the huge container.
 func TestOfflineGuestMigratesOnlyWithItsFlags(t *testing.T) {
-	underManager(t, "auto", func(f *fleet, m *fakeManager, _ string) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
 		const huge = 1 << 30
 		for _, c := range []struct {
 			guest   fakeGuest

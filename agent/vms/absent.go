@@ -24,7 +24,7 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	switch {
 	case m.opts.Links == nil:
 		add("network", "the agent may not open a netlink socket (systemd: RestrictAddressFamilies=AF_NETLINK)")
-	case v.Domain.IsContainer() && !v.tapsRead, v.Domain.IsContainer() && len(v.Domain.Taps) == 0:
+	case v.Domain.IsContainer() && (!v.tapsRead || len(v.Domain.Taps) == 0):
 		add("network", "the container has no veth interface on this host")
 	case len(v.Domain.Taps) == 0:
 		add("network", "the VM has no tap on this host; the kernel does not count vhost-user and passed-through network cards")

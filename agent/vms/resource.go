@@ -84,7 +84,10 @@ const emulatorShare = 0.1
 func (v *VM) maxDemand(r Resource) float64 {
 	switch {
 	case r == CPU && v.Domain.VCPUs > 0:
-		most := float64(v.Domain.VCPUs) * (1 + emulatorShare)
+		most := float64(v.Domain.VCPUs)
+		if !v.Domain.IsContainer() {
+			most *= 1 + emulatorShare
+		}
 		if v.CPULimit > 0 {
 			most = min(most, v.CPULimit)
 		}

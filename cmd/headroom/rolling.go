@@ -38,7 +38,7 @@ have recovered, and brings the VMs back. The command may reboot only the hosts t
 It needs an operator certificate.
 
 Commands run on this machine, in "sh -e" without a terminal, with the host's name in
-HEADROOM_HOST, and the VMs that cannot leave it in HEADROOM_STAYING_VMS, one per line.
+HEADROOM_HOST, and the guests that cannot leave it in HEADROOM_STAYING_VMS, one per line.
 They must be safe to repeat. The machine that conducts the run is never rebooted.
 If a flag is given several times, its commands run in that order, until one fails.
 

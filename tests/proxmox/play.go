@@ -73,7 +73,8 @@ func (c *Cluster) awaitReady(ctx context.Context) error {
 	return retryCheck(ctx, 2*time.Minute, func() error {
 		for _, n := range c.Agents.Nodes {
 			s, err := n.Client.Status(ctx)
-			if err != nil || !s.Ready || s.Mesh.Alive < len(c.Agents.Nodes) || len(s.Host.Assumed) > 0 {
+			// The lab's containers have no cgroup, so their demand is always assumed.
+			if err != nil || !s.Ready || s.Mesh.Alive < len(c.Agents.Nodes) || len(s.Host.Assumed) > s.Host.Containers {
 				return errors.Join(fmt.Errorf("%s is not ready: %q %q", n.Host.Name(), s.NotReady, s.Host.Assumed), err)
 			}
 			vms, err := n.Client.VMs(ctx)

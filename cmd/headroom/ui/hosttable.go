@@ -111,8 +111,12 @@ func listSymptoms(h display.Host, alerts []api.HealthProblem) (notes []display.N
 			problems++
 		}
 	}
+	noun := "slowed VM"
+	if h.Overview.ContainerCount > 0 {
+		noun = "slowed guest"
+	}
 	if slowed > 0 {
-		notes = append(notes, display.Note{Concern: display.Short, Text: display.Count(slowed, "slowed VM")})
+		notes = append(notes, display.Note{Concern: display.Short, Text: display.Count(slowed, noun)})
 	}
 	if problems > 0 {
 		notes = append(notes, display.Note{Concern: display.Short, Text: display.Count(problems, "problem")})
