@@ -1429,6 +1429,13 @@ paths:
   /v1/vms:
     get:
       operationId: vms
+      parameters:
+      - description: also list the running containers
+        in: query
+        name: containers
+        schema:
+          default: false
+          type: boolean
       responses:
         "200":
           content:
@@ -1869,12 +1876,14 @@ components:
         young_vms:
           description: young_vms counts the VMs that were measured for less than a week.
           type: integer
+        young_containers:
+          type: integer
         silent:
           items:
             $ref: '#/components/schemas/SilentHost'
           type: array
         other_guests:
-          description: containers and unmanaged VMs, which the check does not cover
+          description: running guests that no agent measures, which the check does not cover
           type: integer
         notes:
           description: the assumptions behind the result
@@ -2103,6 +2112,8 @@ components:
           type: string
         name:
           type: string
+        is_container:
+          type: boolean
         hosts:
           description: hosts are those on which it ran, the latest one last.
           items:
@@ -2165,6 +2176,10 @@ components:
           type: string
         vms:
           description: VMs are sorted by name.
+          items:
+            $ref: '#/components/schemas/Consumer'
+          type: array
+        containers:
           items:
             $ref: '#/components/schemas/Consumer'
           type: array
@@ -2625,6 +2640,9 @@ components:
         reason:
           description: why it would stay
           type: string
+        lacks_capacity:
+          description: lacks_capacity is true if it would stay only because the other hosts are too full or take no VM.
+          type: boolean
         method:
           description: method is "offline" or "restart" for a guest that does not migrate live.
           enum:
@@ -2693,6 +2711,10 @@ components:
           allOf:
           - $ref: '#/components/schemas/OtherGuests'
           description: 'others are the guests that a drain does not move; nil: there are none.'
+        ha:
+          allOf:
+          - $ref: '#/components/schemas/Handover'
+          description: HA is missing unless the maintenance mode of an HA manager would move a guest of the host.
         shutdown:
           allOf:
           - $ref: '#/components/schemas/ShutdownVerdict'
@@ -2996,6 +3018,50 @@ components:
       - mib_per_day
       - full_at
       type: object
+    Handover:
+      description: Handover says what the maintenance mode of the platform's HA manager would do after a drain.
+      properties:
+        fits:
+          description: fits is true if the drain and then that mode would empty the host safely.
+          type: boolean
+        guests:
+          description: guests are held back only by HA's own rules, and every host to which HA may send them can take them.
+          items:
+            $ref: '#/components/schemas/HandoverGuest'
+          type: array
+        obstacles:
+          description: obstacles name the guests that HA would move although it must not.
+          items:
+            type: string
+          type: array
+        has_begun:
+          description: has_begun is true if the host is in that mode already.
+          type: boolean
+      required:
+      - fits
+      - guests
+      - obstacles
+      type: object
+    HandoverGuest:
+      description: HandoverGuest is a guest that a drain leaves to HA.
+      properties:
+        vm:
+          type: string
+        name:
+          type: string
+        to:
+          description: the hosts that HA may choose
+          items:
+            type: string
+          type: array
+        backup_loss:
+          description: backup_loss says that no job would back it up on one of them.
+          type: string
+      required:
+      - vm
+      - name
+      - to
+      type: object
     Health:
       description: Health is the list of the cluster's problems.
       properties:
@@ -3168,6 +3234,8 @@ components:
         wait_core_seconds:
           type: number
         vms:
+          type: integer
+        containers:
           type: integer
         high_cores:
           type: number
@@ -3643,6 +3711,9 @@ components:
         fits:
           type: boolean
         vms:
+          type: integer
+        containers:
+          description: containers need another host too.
           type: integer
         scarcest:
           description: 'scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. share is how much of that resource the VMs need for 99 % of the time, of what the other hosts have together.'
@@ -4556,6 +4627,13 @@ components:
           type: array
         vm_count:
           type: integer
+        containers:
+          description: containers has the running containers with the greatest demand.
+          items:
+            $ref: '#/components/schemas/OverviewVM'
+          type: array
+        container_count:
+          type: integer
         planned:
           description: planned is empty, except from agents up to release 120bf4de. waiting are decisions that wait for an operator.
           items:
@@ -4603,7 +4681,7 @@ components:
       - migrations
       type: object
     OverviewVM:
-      description: OverviewVM is one VM in an Overview.
+      description: OverviewVM is one VM or container in an Overview.
       properties:
         id:
           description: UUID
@@ -4629,6 +4707,11 @@ components:
         peak_p90_cores:
           description: within the next minutes
           nullable: true
+          type: number
+        is_container:
+          type: boolean
+        peak_memory_mib:
+          description: peak_memory_mib is what a container counts for in N+1, drains and leases.
           type: number
       required:
       - id
@@ -6144,7 +6227,7 @@ components:
       - missing
       type: object
     VM:
-      description: VM is one VM of this host. Numbers that are not known are null.
+      description: VM is one VM or container of this host. Numbers that are not known are null.
       properties:
         id:
           type: string
@@ -6155,6 +6238,12 @@ components:
         vcpus:
           type: integer
         memory_mib:
+          type: number
+        is_container:
+          description: is_container is true for a container. Its vcpus and memory_mib are its limits, or else the size of its host.
+          type: boolean
+        peak_memory_mib:
+          description: peak_memory_mib is what a container counts for in N+1, drains and leases.
           type: number
         measured:
           description: measured is false when the VM cannot be sampled; why says why.
