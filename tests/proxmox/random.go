@@ -111,7 +111,7 @@ func (p *player) mayStartBackup(probability float64) {
 	p.trace("the backup job %s starts", job.id)
 	p.change(func() {
 		for _, node := range p.nodes {
-			p.startBackup(job, node, time.Minute)
+			p.startBackup(job, node, 40*time.Second)
 		}
 	})
 }
@@ -145,15 +145,16 @@ func (p *player) askForFailover() {
 	p.trace("N+1: %+v", capacity.Hosts)
 }
 
-// playContention overloads the node with the most guests. Either the operator applies the plan, or mode auto acts.
+// playContention overloads a node. The operator may apply the plan, and then lets mode auto act.
 func (p *player) playContention() {
 	p.change(func() {
-		node := slices.MaxFunc(p.nodes, func(a, b string) int { return len(p.judge.ListGuests(a)) - len(p.judge.ListGuests(b)) })
+		node := slices.MaxFunc(p.nodes, func(a, b string) int { return p.countRestedVMs(a) - p.countRestedVMs(b) })
 		guests := slices.DeleteFunc(p.listAll(), func(g *guest) bool { return g.node != node })
 		for _, g := range guests {
-			g.meanCPU = min(1, 1.4*judge.NodeCores/float64(len(guests)*g.cores))
+			g.meanCPU = min(1, 1.6*judge.NodeCores/float64(len(guests)*g.cores))
 		}
 	})
+	time.Sleep(3 * time.Minute)
 	if p.happens(0.4) {
 		p.applyPlan()
 		p.endActivity()
@@ -161,8 +162,17 @@ func (p *player) playContention() {
 	p.begin(judge.Balancing, judge.Consent{})
 	p.mayStartBackup(0.6)
 	p.setMode("auto")
-	p.await(3*time.Minute, func() bool { return false })
+	p.await(90*time.Second, func() bool { return false })
 	p.setMode("advise")
+}
+
+// countRestedVMs counts those of a node that have not migrated, and so are in no cooldown.
+func (p *player) countRestedVMs(node string) (count int) {
+	for _, g := range p.guests {
+		hasMigrated := slices.ContainsFunc(p.tasks, func(t *task) bool { return t.vmid == g.vmid && t.kind == g.migrationTask() })
+		count += toNumber(g.node == node && !hasMigrated)
+	}
+	return count
 }
 
 func (p *player) setMode(mode string) {
@@ -174,7 +184,6 @@ func (p *player) setMode(mode string) {
 
 // applyPlan may start a backup between the plan and its approval.
 func (p *player) applyPlan() {
-	time.Sleep(3 * time.Minute)
 	plan, err := p.operator.ClusterPlan(p.ctx)
 	p.require(err)
 	var steps []api.PlanMove

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent"
@@ -32,7 +34,7 @@ func (p *player) beginEmptying(activity judge.Activity, nodes ...string) (reques
 func readDryRun(moves []api.DrainMove) (promises map[string]judge.Promise, remarks []string) {
 	promises = map[string]judge.Promise{}
 	for _, m := range moves {
-		promises[m.Name] = judge.Promise{To: m.To, Leaves: m.To == "" && m.Note != ""}
+		promises[m.Name] = judge.Promise{To: strings.Fields(m.To), Leaves: m.To != "" || m.Note != ""}
 		if m.Reason+m.Note != "" {
 			remarks = append(remarks, fmt.Sprint(m.Name, ": ", m.Reason, " ", m.Note))
 		}
@@ -151,6 +153,9 @@ func (m *maintenance) update(_ context.Context, host rolling.Target) error {
 	return nil
 }
 
+// leftToHA matches a guest and its possible destinations in the note of a dry run.
+var leftToHA = regexp.MustCompile(`maintenance mode would move (\w+) to ([\w ]+)`)
+
 // playMaintenance maintains one or two nodes after a dry run, and aborts a run that stops.
 func (p *player) playMaintenance() {
 	nodes := p.drawNodes(1 + p.random.IntN(4)/3)
@@ -166,7 +171,10 @@ func (p *player) playMaintenance() {
 	for _, host := range slices.Backward(plan.Hosts) {
 		p.trace("the dry run for %s: %+v %q %s", host.Name, host.Migrations, host.Obstacles, host.Note)
 		promises, remarks := readDryRun(host.Migrations)
-		m.promises, m.output = promises, append(m.output, remarks...)
+		for _, found := range leftToHA.FindAllStringSubmatch(host.Note, -1) {
+			promises[found[1]] = judge.Promise{Leaves: true, To: strings.Split(found[2], " or ")}
+		}
+		m.promises, m.output = promises, slices.Concat(m.output, remarks, strings.Split(host.Note, ". "))
 	}
 	p.mayStartBackup(0.3)
 	result, stop := m.newConductor().Run(p.ctx)
@@ -182,8 +190,19 @@ func (p *player) playMaintenance() {
 	p.change(func() {
 		p.judge.CheckOutcome(isPossible, stop == nil, fmt.Sprint(stop))
 		p.judge.CheckReturns(named)
-		if obstacles := plan.ListObstacles(); (len(obstacles) == 0) != (stop == nil) {
+		if obstacles := listAnnouncedStops(&plan); (len(obstacles) == 0) != (stop == nil) {
 			p.judge.Report(judge.BrokenDryRun, "the dry run had the obstacles %q, and the run ended with: %v", obstacles, stop)
 		}
 	})
+}
+
+// listAnnouncedStops includes the obstacles that --before would have to remove, because the guide's command stops no guest.
+func listAnnouncedStops(plan *rolling.Plan) []string {
+	stops := plan.ListObstacles()
+	for _, host := range plan.Hosts {
+		if strings.Contains(host.Note, "the run stops here") {
+			stops = append(stops, host.Note)
+		}
+	}
+	return stops
 }

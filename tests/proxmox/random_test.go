@@ -10,7 +10,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first random cluster")
-	clusters  = flag.Uint64("clusters", 0, "the number of random clusters")
+	clusters  = flag.Uint64("clusters", 4, "the number of random clusters")
 	traces    = flag.Bool("trace", false, "print each random cluster, and all that happens on it")
 )
 

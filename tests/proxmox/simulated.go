@@ -104,15 +104,15 @@ func (s *simulation) startAgents() {
 	for _, name := range s.nodes {
 		s.startAgent(name)
 	}
-	time.Sleep(3 * time.Minute)
+	time.Sleep(2 * time.Minute)
 }
 
-// startAgent uses the default settings, but for a short warm-up, one sample in five seconds and one forecast in thirty.
+// startAgent uses the default settings, but for a short warm-up, one sample in ten seconds and one forecast in thirty.
 func (s *simulation) startAgent(name string) {
 	n, cfg := s.hosts[name], config.Default()
 	cfg.Agent.Mode, cfg.Agent.DataDir = "advise", n.kernel.root
 	cfg.Sampling.Interval, cfg.Planner.Bandwidth = config.DurationOf(kernelTick), simulatedLinkSpeed
-	cfg.Forecast.Warmup, cfg.Forecast.BootTime = 12, config.DurationOf(0)
+	cfg.Forecast.Warmup, cfg.Forecast.BootTime = 6, config.DurationOf(0)
 	cfg.Forecast.Step, cfg.Forecast.Horizon = config.DurationOf(30*time.Second), 4
 	listener, client := pipes.Listen()
 	options := agent.Options{Config: cfg, ID: planner.HostID(n.mesh.Self()), Name: name, Version: "test", Listener: listener,
@@ -163,7 +163,7 @@ func (s *simulation) rebootNode(name string) {
 		s.offline[name] = true
 		s.stopGuestsOn(name)
 	})
-	time.Sleep(2 * time.Minute)
+	time.Sleep(time.Minute)
 	s.change(func() { s.offline[name] = false })
 	s.hosts[name].boots++
 	s.startAgent(name)

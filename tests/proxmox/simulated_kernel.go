@@ -15,7 +15,7 @@ import (
 )
 
 // kernelTick is the step of the simulated counters, and the agents' sampling interval.
-const kernelTick = 5 * time.Second
+const kernelTick = 10 * time.Second
 
 // kernel simulates what an agent reads of its node: the files of /proc and of the containers' cgroups, the sampler,
 // and the host's status. Guests share the CPUs in proportion to their demand.

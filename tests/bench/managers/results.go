@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 // result is what one part has measured. One that has failed has what it got until then.
 type result struct {
 	Part     string             `json:"part"`
+	Commit   string             `json:"commit"`
 	Seconds  float64            `json:"seconds"`
 	Sections []section          `json:"sections"`
 	Figures  map[string]float64 `json:"figures"`
@@ -51,7 +54,28 @@ func (all results) isWhole() bool {
 	return !slices.ContainsFunc(parts, func(part string) bool { return all[part].Part == "" && part != "replies" })
 }
 
+// subjects says what each part runs on.
+var subjects = map[string]string{
+	"calm":     "real Incus: an idle agent, and a container",
+	"advice":   "real Incus: the advised commands",
+	"incus":    "real Incus: migrations with faults",
+	"clusters": "the mock with simulated guests: random clusters",
+	"proxmox":  "the mock with real QEMU: single situations",
+	"calls":    "the mock with real QEMU: the request rate",
+	"copies":   "the mock with real QEMU: predicted copy times",
+	"replies":  "recorded replies of Proxmox VE",
+}
+
 func (all results) addSections(page *report.Page) {
+	table := "| part | runs on | commit |\n| --- | --- | --- |\n"
+	for _, part := range parts {
+		commit := "**not measured**"
+		if r, isMeasured := all[part]; isMeasured {
+			commit = cmp.Or(r.Commit, "unknown")
+		}
+		table += fmt.Sprintf("| %s | %s | %s |\n", part, subjects[part], commit)
+	}
+	page.AddSection("Parts", "A part that was not measured has no section below.", table)
 	for _, part := range parts {
 		for _, s := range all[part].Sections {
 			page.ShowSection(s.Title, s.HowToRead, s.Table)

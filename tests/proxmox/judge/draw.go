@@ -21,12 +21,12 @@ func Draw(random *rand.Rand) *Site {
 	d := generator{Rand: random, Site: &Site{}}
 	d.Version, d.Storage = pick(d, 8, 9), pick(d, Ceph, ZFS)
 	d.containerShare, d.haShare, d.brokenShare = pick(d, 0, 0.3, 0.3, 0.7), pick(d, 0, 0.4, 0.9), pick(d, 0, 0.05, 0.2)
-	count := pick(d, 3, 3, 4, 5)
+	count := pick(d, 3, 3, 3, 3, 3, 4, 4, 5)
 	if d.Storage == ZFS {
-		count = pick(d, 2, 2, 3, 3, 4, 5)
+		count = pick(d, 2, 2, 2, 3, 3, 3, 4, 5)
 	}
 	for i := range count {
-		d.Nodes = append(d.Nodes, Node{fmt.Sprint("h", i), pick(d, 32, 32, 48) * gib})
+		d.Nodes = append(d.Nodes, Node{fmt.Sprint("h", i), pick(d, 24, 32, 40) * gib})
 	}
 	fullness := pick(d, 0.3, 0.45, 0.6, 0.75)
 	for _, node := range d.Nodes {
@@ -40,7 +40,7 @@ func Draw(random *rand.Rand) *Site {
 }
 
 func (d generator) fillNode(node Node, share float64) {
-	const maxGuests = 7
+	maxGuests := 9 - len(d.Nodes)
 	left := int(share * float64(node.MemoryMiB-OwnMiB))
 	for range maxGuests {
 		if g := d.drawGuest(node.Name); g.UsedMiB <= left {
@@ -51,7 +51,7 @@ func (d generator) fillNode(node Node, share float64) {
 }
 
 func (d generator) drawGuest(node string) *Guest {
-	g := &Guest{ID: 100 + len(d.Guests), Node: node, Pool: pick(d, "", "prod"), Cores: pick(d, 6, 8), IsContainer: d.happens(d.containerShare)}
+	g := &Guest{ID: 100 + len(d.Guests), Node: node, Pool: pick(d, "", "prod"), Cores: pick(d, 8, 10), IsContainer: d.happens(d.containerShare)}
 	if g.IsContainer {
 		g.Name, g.LimitMiB = fmt.Sprint("ct", g.ID), pick(d, 2, 8, 8, 16)*gib
 		g.UsedMiB = g.LimitMiB * pick(d, 3, 10, 40, 80) / 100

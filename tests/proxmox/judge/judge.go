@@ -174,9 +174,8 @@ func (j *Judge) explainNoRestart(node string) string {
 
 // Promise is what a dry run says of a guest. The zero value means that it stays.
 type Promise struct {
-	To string
-	// Leaves is true if it is to leave for a node that is not named.
 	Leaves bool
+	To     []string // the possible destinations; empty: any
 }
 
 // CheckDryRun compares the promises, by guest name, with where the guests of a drained node are.
@@ -184,11 +183,11 @@ func (j *Judge) CheckDryRun(node string, promises map[string]Promise) {
 	for _, g := range j.Guests {
 		switch p := promises[g.Name]; {
 		case j.homes[g] != node:
-		case g.Node == node && p != Promise{}:
+		case g.Node == node && p.Leaves:
 			j.Report(BrokenDryRun, "%s was to leave %s, and has stayed", g.Name, node)
-		case g.Node != node && p == Promise{}:
+		case g.Node != node && !p.Leaves:
 			j.Report(BrokenDryRun, "%s was to stay on %s, and went to %s", g.Name, node, g.Node)
-		case p.To != "" && p.To != g.Node:
+		case len(p.To) > 0 && !slices.Contains(p.To, g.Node):
 			j.Report(BrokenDryRun, "%s was to go to %s, and went to %s", g.Name, p.To, g.Node)
 		}
 	}
