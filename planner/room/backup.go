@@ -28,6 +28,14 @@ func (d *drain) packKeepingBackups(empty *packing, units []*unit) *packing {
 	}
 	best := empty.packUnits(units)
 	leftOut := slices.DeleteFunc(slices.Clone(negotiable), func(u *unit) bool { return best.to[u] != nil })
+	if len(leftOut) > 0 {
+		// This is what the drain would do with the plan so far. If no more fit, it says what they really lack.
+		p := empty.packUnits(releaseLeftOut(best, units, leftOut))
+		losesBackup := func(u *unit) bool { return p.to[u] != nil && u.describeBackupLoss(&host{Sheet: p.to[u]}) != "" }
+		if more := d.countLeftOut(best) - d.countLeftOut(p); more > 0 || more == 0 && !slices.ContainsFunc(p.units, losesBackup) {
+			best = p
+		}
+	}
 	for _, released := range [][]*unit{leftOut, negotiable} {
 		if len(released) == 0 || d.countLeftOut(best) == 0 {
 			continue
@@ -37,6 +45,18 @@ func (d *drain) packKeepingBackups(empty *packing, units []*unit) *packing {
 		}
 	}
 	return best
+}
+
+// releaseLeftOut is releaseBackups, with the other units planned for the hosts that they have in a packing.
+func releaseLeftOut(p *packing, units, leftOut []*unit) []*unit {
+	units = releaseBackups(units, leftOut)
+	for i, u := range units {
+		if to := p.to[u]; to != nil {
+			units[i] = new(*u)
+			units[i].planned = to.ID
+		}
+	}
+	return units
 }
 
 // releaseBackups returns the units, of which some may now leave their backup coverage.

@@ -54,3 +54,19 @@ func TestBriefAbsenceOfAHostCostsNoBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestPartialDrainLosesOnlyTheAnnouncedBackups(t *testing.T) {
+	source := hostOf("a", newSizedVM("v", 2), newSizedVM("w", 2), newBackedUpVM("x", 2), newBackedUpVM("y", 4))
+	for used := 24; used < 29; used++ {
+		cluster, request := clusterOf(source, hostOf("b", newSizedVM("p", used))), DrainRequest{Host: "id-a", Lasts: DefaultAbsence}
+		request.Earlier = new(cluster.PackDrain(request))
+		if got, want := summarizeBackups(cluster.PackDrain(request)), summarizeBackups(*request.Earlier); got != want {
+			t.Errorf("beside %d GiB: %s, after the dry run %s", used, got, want)
+		}
+		for _, m := range request.Earlier.Moves {
+			if m.To == "" && !strings.Contains(m.Why, "memory") {
+				t.Errorf("beside %d GiB, %s stays: %s", used, m.Name, m.Why)
+			}
+		}
+	}
+}
