@@ -29,12 +29,14 @@ func (p *player) beginEmptying(activity judge.Activity, nodes ...string) (reques
 	return api.DrainRequest{WithDisks: consent.CopiesDisks, RestartContainers: consent.RestartsContainers}, isPossible
 }
 
-// readDryRun returns the promises of a dry run, and its remarks about each guest. A note without a destination means that
-// the guest leaves later.
+// readDryRun returns the promises of a dry run, and its remarks about each guest.
 func readDryRun(moves []api.DrainMove) (promises map[string]judge.Promise, remarks []string) {
 	promises = map[string]judge.Promise{}
 	for _, m := range moves {
-		promises[m.Name] = judge.Promise{To: strings.Fields(m.To), Leaves: m.To != "" || m.Note != ""}
+		if later, waits := strings.CutPrefix(m.Note, "then it goes to "); waits {
+			m.To, _, _ = strings.Cut(later, ";")
+		}
+		promises[m.Name] = judge.Promise{To: strings.Fields(m.To), Leaves: m.To != ""}
 		if m.Reason+m.Note != "" {
 			remarks = append(remarks, fmt.Sprint(m.Name, ": ", m.Reason, " ", m.Note))
 		}
