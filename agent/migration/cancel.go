@@ -96,6 +96,9 @@ func (m *Manager) isFlushing(ctx context.Context, vm negotiate.VMID, route *Rout
 	if route.AwaitsDestination == nil || route.HasSentMemory == nil || route.BytesSent == nil || !route.HasSentMemory() {
 		return false
 	}
+	if route.AwaitsDestination() { // asking QEMU would only delay the abort
+		return false
+	}
 	sent := route.BytesSent()
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()

@@ -57,7 +57,12 @@ func (p *play) disturbCopy(ctx context.Context, v *vm, to *host, step Step) erro
 	case storageStalls, stalledCopyIsCancelled:
 		return p.stallDuringCopy(ctx, v, step)
 	case operatorEdits:
+		// On a busy machine the edit takes as long as the rest of the copy.
+		if err := v.host().run(ctx, "limit_link 100kbit"); err != nil {
+			return err
+		}
 		p.noteRefusal(v.editDefinition(ctx, step))
+		time.Sleep(cancelDelay)
 	case pauseToggles:
 		return p.changeDuringCopy(ctx, v, func() error { return v.togglePause(ctx) })
 	case pausedCopyIsCancelled:
