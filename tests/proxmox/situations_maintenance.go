@@ -24,6 +24,16 @@ var maintenanceSituations = []Situation{
 			expectOutput("h0", "vms", "(?s)db +running.*web +running|web +running.*db +running"),
 			isManagersMigration,
 		)},
+	{Name: "a drain leaves a guest to HA", guest: underHA, cluster: prefersFirstNode, prepare: hasNeighbour(nil), home: "h1", requests: 1,
+		play: inOrder(
+			expectOutput("h1", "cordon", "<nil>"),
+			expectOutput("h0", "drain --wait --leave-to-ha", "do not enable HA's maintenance mode.*web.*h1"),
+			expectOutput("h1", "uncordon", "<nil>"),
+			retryStep(expectOutput("h0", "drain --dry-run --leave-to-ha", "(?s)would move web to h1.*<nil>")),
+			expectOutput("h0", "drain --wait --leave-to-ha", "(?s)would move web to h1.*<nil>"),
+			changeState(func(s *state) { s.ha.requests["h0"] = true }),
+			expectOutput("h0", "drain --wait", "(?s)drained and empty.*<nil>"),
+		)},
 	{Name: "HA's return after maintenance is not an operator's", guest: underHA, requests: 1, play: inOrder(
 		migrations,
 		changeState(func(s *state) { s.modes["h0"], s.guests[web].evacuatedFrom = maintenanceMode, "h0" }), // the drain was faster than HA
