@@ -191,8 +191,8 @@ bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes h
 	@$(GO) run ./tests/bench/machines -release bookworm-xen -moves 20 -out bin/xen.jsonl -doc tests/bench/results/xen.md $(ARGS)
 
 SCHEMA ?=
-bench-managers: deps build deb ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
-	@.ci/deps machines
+bench-managers: $(if $(filter clusters,$(ARGS)),,deps build deb) ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
+	@$(if $(filter clusters,$(ARGS)),,.ci/deps machines)
 	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" -doc tests/bench/results/managers.md $(ARGS)
 
 bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint (root); writes tests/bench/results/lifecycle.md (ARGS='-only mishaps -first 7 -sequences 1' for a part)
