@@ -116,3 +116,17 @@ func TestContainerImportsOnlyItsOwnHistory(t *testing.T) {
 		t.Errorf("its peak is %v MiB", peak)
 	}
 }
+
+func TestContainerMigratesWithDevicesThatEveryNodeHas(t *testing.T) {
+	for device, want := range map[string]bool{
+		"/dev/net/tun":                true,
+		"/dev/fuse,gid=0":             true,
+		"mode=0666,path=/dev/net/tun": true,
+		"/dev/net/tun2":               false,
+		"path=/dev/ttyUSB0":           false,
+	} {
+		if dom := readContainer(t, newContainerNode(t, answers{"config": `{"dev0":"` + device + `"}`})); dom.Migratable != want {
+			t.Errorf("%s: %q", device, dom.MigrationBlocker)
+		}
+	}
+}

@@ -48,18 +48,21 @@ var (
 	containerDeviceKey = regexp.MustCompile(`^dev\d+$`)
 )
 
+// portableDevices exist on every node, and have no content.
+var portableDevices = []string{"/dev/net/tun", "/dev/fuse"}
+
 // listVolumes blocks a container that uses a directory or a device of its node.
 func (m *Manager) listVolumes(ctx context.Context, config map[string]word) (v containerVolumes) {
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		value := string(config[key])
-		if containerDeviceKey.MatchString(key) {
+		first, _, _ := strings.Cut(value, ",")
+		if containerDeviceKey.MatchString(key) && !slices.Contains(portableDevices, cmp.Or(findProperty(value, "path"), first)) {
 			v.block(fmt.Sprintf("its setting %s passes a device of this node through: "+
 				"if the destination has it too, use pct migrate", key))
 		}
 		if !volumeKey.MatchString(key) {
 			continue
 		}
-		first, _, _ := strings.Cut(value, ",")
 		volume := cmp.Or(findProperty(value, "volume"), first)
 		if strings.HasPrefix(volume, "/") {
 			if findProperty(value, "shared") != "1" {
