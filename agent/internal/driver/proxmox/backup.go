@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 )
 
 // selection is the options with which vzdump chooses its guests.
@@ -67,6 +68,25 @@ func (s *backupSchedule) listNodes(job *backupJob, nodes []string) []string {
 	})
 }
 
+// maxSchedulerDelay is how late pvescheduler may start a job. It wakes once a minute.
+const maxSchedulerDelay = time.Minute
+
+// keepDueRuns takes over the runs that are due and may have no task yet. The API already lists the run after them.
+func (s *backupSchedule) keepDueRuns(last *backupSchedule) {
+	for _, before := range last.jobs {
+		delay := time.Since(before.NextRun.asTime())
+		i := slices.IndexFunc(s.jobs, func(job backupJob) bool { return job.ID == before.ID })
+		if i >= 0 && delay >= 0 && delay < maxSchedulerDelay {
+			s.jobs[i].NextRun = before.NextRun
+		}
+	}
+}
+
+// isDeletedPool reports whether an error says that a pool is gone. Its jobs remain, and back up nothing.
+func isDeletedPool(err error, pool word) bool {
+	return strings.Contains(err.Error(), "pool '"+string(pool)+"' does not exist")
+}
+
 // fetchBackupSchedule makes a further call for each job of a pool.
 func (m *Manager) fetchBackupSchedule(ctx context.Context) (*backupSchedule, error) {
 	jobs, err := getFromAPI[[]backupJob](ctx, m, "/cluster/backup")
@@ -75,12 +95,15 @@ func (m *Manager) fetchBackupSchedule(ctx context.Context) (*backupSchedule, err
 	if err != nil || len(s.jobs) == 0 {
 		return s, err
 	}
+	if last, _ := m.protection.schedule.Last(); last != nil {
+		s.keepDueRuns(last)
+	}
 	for _, job := range s.jobs {
 		if job.Pool == "" {
 			continue
 		}
 		included, err := getFromAPI[struct{ Children []struct{ ID word } }](ctx, m, "/cluster/backup/"+url.PathEscape(string(job.ID))+"/included_volumes")
-		if err != nil {
+		if err != nil && !isDeletedPool(err, job.Pool) {
 			return nil, err
 		}
 		for _, guest := range included.Children {

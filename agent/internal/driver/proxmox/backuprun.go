@@ -1,12 +1,15 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"headroom/agent/platform"
 )
 
 const (
@@ -24,6 +27,8 @@ type backupRun struct {
 	guests selection
 	// nextVMID is the lowest that it has not finished.
 	nextVMID int
+	// stoppedVMID is the guest that it has shut down in stop mode, and will start again.
+	stoppedVMID word
 }
 
 var (
@@ -35,10 +40,13 @@ var (
 func (r *backupRun) addLine(line string) {
 	r.lines++
 	if step := backupStep.FindStringSubmatch(line); step != nil {
+		r.stoppedVMID = ""
 		r.nextVMID, _ = strconv.Atoi(step[2])
 		if step[1] != "INFO: Starting" {
 			r.nextVMID++
 		}
+	} else if line == "INFO: stopping virtual guest" {
+		r.stoppedVMID = word(strconv.Itoa(r.nextVMID))
 	} else if command := backupCommand.FindStringSubmatch(line); command != nil && len(r.guests.VMIDs) == 0 {
 		r.guests.VMIDs = parseIDList(command[1])
 		words := shellWord.FindAllString(command[2], -1)
@@ -62,6 +70,35 @@ func (r *backupRun) hasAhead(vmid word, node string, s *backupSchedule) bool {
 		return job.Pool == r.guests.Pool && (job.Node == "" || string(job.Node) == node)
 	}
 	return r.guests.includes(vmid, s.pools[vmid]) || r.guests.Pool != "" && !slices.ContainsFunc(s.jobs, listsMembers)
+}
+
+// describeStopped describes a guest without a process. One that a backup will start again counts as running:
+// otherwise a drain would end, and the reboot would abort the backup and leave the guest locked.
+func (m *Manager) describeStopped(g *guest) platform.OtherGuest {
+	tool, kind, name := "qm", platform.GuestUnseen, g.VMID
+	if g.isContainer {
+		tool, kind, name = "pct", platform.GuestContainer, cmp.Or(g.Name, g.VMID)
+	}
+	runs, _ := m.protection.runs.Last()
+	if !slices.ContainsFunc(runs, func(r backupRun) bool { return r.stoppedVMID == g.VMID }) {
+		return newShutOff(tool, g.VMID, g.Name, g.IsTemplate != 0)
+	}
+	return platform.OtherGuest{
+		Name:   string(name),
+		Kind:   kind,
+		Advice: "wait for its backup, which has shut it down for now and will start it again",
+	}
+}
+
+// recheckBackupRuns forgets the runs if a guest has stopped since the last list, because a new one may have done that.
+func (m *Manager) recheckBackupRuns(list listing) {
+	last, _ := m.list.Last()
+	active := list.listActive()
+	for _, before := range last.listActive() {
+		if !slices.ContainsFunc(active, func(g guest) bool { return g.VMID == before.VMID }) {
+			m.protection.runs.Forget()
+		}
+	}
 }
 
 // fetchBackupRuns reads the new lines of each running task.

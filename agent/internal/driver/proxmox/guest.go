@@ -115,6 +115,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		m.markBackups(ctx, c.node, l)
 		if err == nil {
 			l.containers = m.listContainers(ctx, c.node)
+			m.recheckBackupRuns(l)
 		}
 		return l, err
 	})
@@ -158,12 +159,12 @@ func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err er
 	}
 	for _, g := range list.stopped {
 		if !running[g.VMID] {
-			out = append(out, newShutOff("qm", g.VMID, g.Name, g.IsTemplate != 0))
+			out = append(out, m.describeStopped(&g))
 		}
 	}
 	for _, vmid := range slices.Sorted(maps.Keys(c.resources)) {
 		if r := c.resources[vmid]; r.Type == "lxc" && string(r.Node) == c.node && !running[vmid] {
-			out = append(out, newShutOff("pct", vmid, r.Name, r.IsTemplate != 0))
+			out = append(out, m.describeStopped(&guest{VMID: vmid, Name: r.Name, IsTemplate: r.IsTemplate, isContainer: true}))
 		}
 	}
 	return out, err
