@@ -70,7 +70,7 @@ With --wait the exit code is also 5 if a reboot of the empty host is known to ha
 the quorum needs its vote, or Ceph would stop serving I/O. Other risks, such as an NFS server
 on the host, are warnings. --dry-run shows both as warnings.
 
-Some guests can only be moved by the maintenance mode of Proxmox VE's HA, because of its own
+Some guests can only be moved by the maintenance mode of an HA manager, because of its own
 rules. With --leave-to-ha, --wait and --dry-run succeed if only those are left, and the hosts
 that HA will choose can take them. Then enable that mode, and run the drain with --wait again.`
 

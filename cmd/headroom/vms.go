@@ -38,7 +38,7 @@ NAME. USED is the CPU time that a VM got. LOST is the share of the last minute t
 lost to contention, with the resource that cost most; ` + "`headroom history --sort lost`" + `
 ranks all VMs of the cluster by it.
 
-The table also has the running containers of Proxmox VE and Incus. Their MEMORY is their
+The table also has the running containers under a manager. Their MEMORY is their
 limit, and NOTE has the peak with which they count in N+1 and drains.
 
 With --verbose, RESIDENT is the memory that a VM occupies on the host, and WAIT the time that

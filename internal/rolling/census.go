@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/platform"
 )
 
 const (
@@ -20,6 +19,8 @@ const (
 	missingTime = 3 * listingDelay
 	// maxRecordedVMs bounds HostRecord.VMs.
 	maxRecordedVMs = 10_000
+	// containerKind is the Kind of an api.OtherGuest that is a running container.
+	containerKind = "container"
 )
 
 // VMRecord identifies a VM or a container.
@@ -73,7 +74,7 @@ func listGuests(ctx context.Context, client *api.Client, others *api.OtherGuests
 // listContainers names the running containers that a drain does not move.
 func listContainers(others *api.OtherGuests) (names []string) {
 	for _, guest := range cmp.Or(others, &api.OtherGuests{}).Running {
-		if guest.Kind == string(platform.GuestContainer) {
+		if guest.Kind == containerKind {
 			names = append(names, guest.Name)
 		}
 	}

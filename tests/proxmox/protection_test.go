@@ -84,7 +84,8 @@ func TestDrainKeepsBackupsOrNamesTheirLoss(t *testing.T) {
 
 func TestReturnWaitsForABackupThatHasJustBegun(t *testing.T) {
 	simulate(t, protectedNodes[:2], func(s *simulation) {
-		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph, Guests: []*judge.Guest{newProtectedGuest(100, "db", "h1"), newProtectedGuest(101, "web", "h0")}})
+		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph,
+			Guests: []*judge.Guest{newProtectedGuest(100, "db", "h1"), newProtectedGuest(101, "web", "h0")}})
 		s.startAgents()
 		h0 := s.clientOf("h0")
 		expectAnswer(s.clientOf("h1").SetMode(s.ctx, "auto"))(s.t, ", <nil>")
@@ -101,7 +102,8 @@ func TestReturnWaitsForABackupThatHasJustBegun(t *testing.T) {
 
 func TestContentionTakesNoVMOutOfItsBackupJob(t *testing.T) {
 	simulate(t, protectedNodes, func(s *simulation) {
-		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph, Guests: []*judge.Guest{newProtectedGuest(100, "db", "h0"), newProtectedGuest(101, "web", "h0")}})
+		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph,
+			Guests: []*judge.Guest{newProtectedGuest(100, "db", "h0"), newProtectedGuest(101, "web", "h0")}})
 		s.change(func() {
 			s.backupJobs = []backupJob{{id: "first", node: "h0"}}
 			s.guests[100].meanCPU, s.guests[101].meanCPU = 0.7, 0.7

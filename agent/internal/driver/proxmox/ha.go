@@ -144,7 +144,8 @@ func (ha *highAvailability) adviseDrain(node string) string {
 	if len(ha.services) == 0 || ha.closed[node] != "" {
 		return ""
 	}
-	return fmt.Sprintf("HA may still move guests to %s: once `headroom drain --wait --leave-to-ha` has succeeded, run `%s enable %[1]s`", node, maintenanceCommand)
+	return fmt.Sprintf("HA may still move guests to %s: once `headroom drain --wait --leave-to-ha` has succeeded, run `%s enable %[1]s`",
+		node, maintenanceCommand)
 }
 
 func (s *service) shouldRun() bool { return s.Wanted == "started" || s.Wanted == "enabled" }
