@@ -229,7 +229,7 @@ func (m *Manager) isReturnAfterMaintenance(ctx context.Context, o managed.Reques
 		return false
 	}
 	tasks, err := m.listTasks(ctx, o, time.Now().Add(-returnWindow))
-	tasks = slices.DeleteFunc(tasks, func(t task) bool { return t.Type != copyTask && t.Type != requestTask })
+	tasks = slices.DeleteFunc(tasks, func(t task) bool { return t.Type != copyTask && t.Type != containerTask && t.Type != requestTask })
 	return err == nil && (len(tasks) < 2 || tasks[1].Type != requestTask)
 }
 
