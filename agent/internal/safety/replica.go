@@ -68,8 +68,8 @@ func (p *Protection) HasReplica() bool {
 }
 
 // CheckReplicaOn returns why a replicated guest must not migrate to a host. A migration runs the job to its
-// destination, and a guest that migrates with a restart is shut down before that.
-func (p *Protection) CheckReplicaOn(host string, restarts bool) error {
+// destination, and fails if that does.
+func (p *Protection) CheckReplicaOn(host string) error {
 	if len(p.Replicas) == 0 {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (p *Protection) CheckReplicaOn(host string, restarts bool) error {
 	}
 	r := p.Replicas[i]
 	hasBetter := !r.isUsable() && p.HasReplica()
-	if hasBetter || r.State == ReplicaRemoving || restarts && r.State == ReplicaFailing {
+	if hasBetter || r.State == ReplicaRemoving || r.State == ReplicaFailing {
 		return fmt.Errorf("%s: it must succeed first, or be removed", r.describe())
 	}
 	return nil
@@ -98,7 +98,10 @@ func (p *Protection) applyReplicas(dom *platform.Domain) {
 	if p.HasReplica() {
 		dom.FailoverBlocker = cmp.Or(dom.FailoverBlocker, cause)
 	} else if dom.LocalDisks != "" {
-		dom.LocalDisks = cause + ": repair that, or use --with-disks to let the migration run the job"
+		dom.LocalDisks = cause + ": repair or remove that job"
+		if p.CheckReplicaOn(p.Replicas[0].Host) == nil {
+			dom.LocalDisks += ", or use --with-disks to let the migration run it"
+		}
 	} else if !dom.Migratable {
 		dom.MigrationBlocker += "; " + cause
 	}

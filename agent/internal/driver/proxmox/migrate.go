@@ -32,7 +32,7 @@ func (m *Manager) CheckMigration(ctx context.Context, vmid, node string) error {
 		return err
 	}
 	m.hasConntrack.Store(node, check.HasConntrack != 0 && there.HasConntrack != 0)
-	protection, err := m.checkProtection(ctx, &c, vmid, node, false)
+	protection, err := m.checkProtection(ctx, &c, vmid, node)
 	if err != nil {
 		return err
 	}

@@ -130,7 +130,7 @@ func (m *Manager) CheckOfflineMigration(ctx context.Context, o managed.Request) 
 	if err != nil {
 		return err
 	}
-	if _, err := m.checkProtection(ctx, &c, o.Reference, o.To, o.Method == planner.MethodRestart); err != nil {
+	if _, err := m.checkProtection(ctx, &c, o.Reference, o.To); err != nil {
 		return err
 	}
 	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, o.Reference)+"/status/current")

@@ -96,22 +96,21 @@ func (m *Manager) applyProtection(c *cluster, dom *platform.Domain, g *guest, d 
 	p := m.describeProtection(c, g.VMID)
 	d.addToDomain(dom, g, p.HasReplica())
 	p.Apply(dom)
-	restarts := isContainer(dom.Reference) && dom.State.Live()
 	for _, node := range p.Hosts {
-		if err := p.CheckReplicaOn(node, restarts); err != nil && node != c.node {
+		if err := p.CheckReplicaOn(node); err != nil && node != c.node {
 			refuseNode(dom, node, err.Error())
 		}
 	}
 }
 
 // checkProtection is the last check of backups and replicas before a migration.
-func (m *Manager) checkProtection(ctx context.Context, c *cluster, reference, node string, restarts bool) (safety.Protection, error) {
+func (m *Manager) checkProtection(ctx context.Context, c *cluster, reference, node string) (safety.Protection, error) {
 	m.refreshProtection(ctx, freshProtection)
 	p := m.describeProtection(c, word(vmidOf(reference)))
 	if wait := p.DescribeWait(); wait != "" {
 		return p, errors.New("the guest waits until this ends: " + wait)
 	}
-	return p, p.CheckReplicaOn(node, restarts)
+	return p, p.CheckReplicaOn(node)
 }
 
 // whyBackupsNeedNode says which backup would be missed if this node slept; empty: none.

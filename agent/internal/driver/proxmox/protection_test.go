@@ -145,19 +145,18 @@ func TestReplicaCountsByItsLastSuccess(t *testing.T) {
 func TestGuestGoesOnlyToAWorkingReplica(t *testing.T) {
 	const failing, working = `{"guest":100,"target":"b","fail_count":9}`, `{"guest":100,"target":"c","last_sync":1}`
 	for _, c := range []struct {
-		jobs     string
-		restarts bool
-		want     string
+		jobs string
+		want string
 	}{
-		{working, false, "not to b"},
-		{failing + "," + working, false, "must succeed first"},
-		{failing, true, "must succeed first"},
-		{failing, false, "<nil>"},
+		{working, "not to b"},
+		{failing + "," + working, "must succeed first"},
+		{failing, "must succeed first"},
+		{`{"guest":100,"target":"b","disable":1}`, "<nil>"},
 	} {
 		m := newNode(t, answers{"replication": "[" + c.jobs + "]"})
 		readFirst(t, m)
 		all, _ := m.cluster.Last()
-		if _, err := m.checkProtection(t.Context(), &all, "100", "b", c.restarts); !strings.Contains(fmt.Sprint(err), c.want) {
+		if _, err := m.checkProtection(t.Context(), &all, "100", "b"); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
