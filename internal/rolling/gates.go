@@ -46,8 +46,8 @@ func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 		return false
 	case p.Code == "ceph_degraded": // it outlasts a recovery, and the verdict of each host asks Ceph anew
 		return false
-	case p.Code == "n_plus_1_lost": // it outlasts a drain by minutes, and the next dry run checks the capacity
-		return !r.hasBegun()
+	case p.Code == "n_plus_1_lost": // it begins and ends minutes after its cause, and each host's dry run checks the capacity
+		return false
 	}
 	hasVMsAway := slices.ContainsFunc(r.Hosts, func(h HostRecord) bool { return h.isUnderWay() || len(h.Away) > 0 })
 	return !hasVMsAway || !slices.Contains(drainEffects, p.Code)

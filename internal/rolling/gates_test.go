@@ -15,3 +15,10 @@ func TestPoolFilledByADrainDoesNotBlockTheReturn(t *testing.T) {
 		}
 	}
 }
+
+func TestLateWarningOfFailoverDoesNotBlockTheFirstHost(t *testing.T) {
+	record := Record{Hosts: []HostRecord{{Stage: api.StagePending}}}
+	if record.isBlockedBy(&api.HealthProblem{Code: "n_plus_1_lost", Severity: api.SeverityWarning}) {
+		t.Error("the run waits for a warning that it would have accepted at its start")
+	}
+}
