@@ -45,7 +45,7 @@ func TestShortAnswers(t *testing.T) {
 
 func TestVMsAreFilteredAndSortedAcrossHosts(t *testing.T) {
 	for key, want := range map[string]string{"host": "web2 web10 web3", "name": "web2 web3 web10", "cpu": "web3 web10 web2"} {
-		c := vmsCmd{sortKey: key, search: "WEB"}
+		c := vmsCmd{env: &env{}, sortKey: key, search: "WEB"}
 		var got []string
 		for _, row := range c.listRows([]allhosts.HostVMs{
 			{Host: "hv1", VMs: c.selectVMs([]api.VM{{Name: "web10", UsedCores: 1}, {Name: "db"}, {Name: "web2"}})},
@@ -67,5 +67,18 @@ func TestStatusOfAllHostsShowsMaintenance(t *testing.T) {
 	})
 	if err != nil || strings.Count(out.String(), "interrupted") != 1 {
 		t.Errorf("%v:\n%s", err, &out)
+	}
+}
+
+func TestJSONListHasContainersOnlyOnRequest(t *testing.T) {
+	for _, c := range []struct {
+		isJSON, hasContainers bool
+		want                  int
+	}{{false, false, 2}, {true, false, 1}, {true, true, 2}} {
+		cmd := vmsCmd{env: &env{}, sortKey: "name", hasContainers: c.hasContainers}
+		cmd.json = c.isJSON
+		if got := cmd.selectVMs([]api.VM{{Name: "web"}, {Name: "dns", IsContainer: true}}); len(got) != c.want {
+			t.Errorf("%+v: %d guests", c, len(got))
+		}
 	}
 }
