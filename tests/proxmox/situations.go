@@ -139,7 +139,7 @@ var haSituations = []Situation{
 		play:    inOrder(isRefused("HA group fast"), failsOver)},
 	{Name: "a restricted group of one node", guest: func(g *guest) { g.haState, g.group = "started", "fast" },
 		cluster: func(s *state) { s.version, s.groups = 8, []object{{"group": "fast", "nodes": "h0", "restricted": 1}} },
-		play:    expectOutput("h0", "capacity", `N\+1 not met`)},
+		play:    expectOutput("h0", "capacity", `Without h0, web fits on no host: HA group fast`)},
 	{Name: "Proxmox VE rebalances", mode: "auto", cluster: func(s *state) { s.rebalances = true },
 		play: inOrder(expectOutput("h0", "doctor", "only advises: Proxmox VE rebalances"), expectOutput("h0", "status", `Mode: +advise`))},
 }

@@ -57,6 +57,8 @@ type Judge struct {
 	consent  Consent
 	// homes has each guest's node at the start of the activity.
 	homes map[*Guest]string
+	// origins has their nodes before the first activity.
+	origins map[*Guest]string
 	// uncovered have left their backups in a required migration.
 	uncovered []*Guest
 }
@@ -65,6 +67,7 @@ type Judge struct {
 func New(site *Site) *Judge {
 	j := &Judge{Site: site, Tally: Tally{Migrations: map[Activity]int{}}}
 	j.Begin(Watching, Consent{})
+	j.origins = j.homes
 	return j
 }
 
@@ -214,9 +217,10 @@ func (j *Judge) CheckRemaining(node string, output []string) {
 }
 
 // CheckReturns requires that the output names each guest that is not where it was at the start of the activity.
+// One that an earlier drain had left away may also have returned to its origin.
 func (j *Judge) CheckReturns(output []string) {
 	for _, g := range j.Guests {
-		if g.Node != j.homes[g] && !isNamed(g, "", output) {
+		if g.Node != j.homes[g] && g.Node != j.origins[g] && !isNamed(g, "", output) {
 			j.Report(LeftBehind, "%s has not returned from %s to %s", g.Name, g.Node, j.homes[g])
 		}
 	}
