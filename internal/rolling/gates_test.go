@@ -22,3 +22,10 @@ func TestLateWarningOfFailoverDoesNotBlockTheFirstHost(t *testing.T) {
 		t.Error("the run waits for a warning that it would have accepted at its start")
 	}
 }
+
+func TestReturnedGuestWithoutBackupDoesNotBlockTheNextHost(t *testing.T) {
+	record := Record{Hosts: []HostRecord{{Stage: api.StageDone}, {Stage: api.StagePending}}}
+	if record.isBlockedBy(&api.HealthProblem{Code: "backup_lost", Severity: api.SeverityWarning}) {
+		t.Error("the run waits for a warning that its own return has raised")
+	}
+}

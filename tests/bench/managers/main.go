@@ -57,7 +57,7 @@ func runBenchmark() {
 	flag.StringVar(&o.out, "out", "", "add each part that has ended without an error to this `file`; page and figures cover all that it has")
 	flag.IntVar(&o.migrations, "moves", 10, "number of migrations on Incus in which nothing fails")
 	flag.UintVar(&o.clusters, "clusters", 200, "number of random clusters")
-	flag.Uint64Var(&o.firstSeed, "first", 30001, "seed of the first random cluster")
+	flag.Uint64Var(&o.firstSeed, "first", 40001, "seed of the first random cluster")
 	flag.IntVar(&o.parallel, "parallel", runtime.NumCPU(), "number of random clusters that are played at once")
 	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression, and keep nothing")
 	runner.Main(runner.Benchmark[map[string]*float64]{Name: "managers", Title: "Managers", Summary: pageSummary, Parts: parts, KeepsResults: true,
