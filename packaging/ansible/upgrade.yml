@@ -125,7 +125,7 @@
     - name: Stop unless the VMs fit on the other hosts
       ansible.builtin.assert:
         that:
-          - drain_plan.ha.fits if leaves_to_ha | bool else drain_plan.fits
+          - (drain_plan.ha.fits if leaves_to_ha | bool else drain_plan.fits)
           - drain_plan.now.contention_core_seconds <= headroom_max_contention | float
         fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run {{ headroom_options | join(' ') }}` says why."
         quiet: true
