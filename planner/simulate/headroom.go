@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"headroom/internal/simplanner"
 	"headroom/planner"
 )
 
@@ -33,13 +34,12 @@ type headroomPolicy struct {
 // simulatedAgent is the agent of one host.
 type simulatedAgent struct {
 	host       planner.Host
-	state      planner.State
+	planner    *simplanner.Planner
 	dead       bool
-	risk       planner.CoreSeconds           // in its last round
-	planAt     float64                       // from when on a round may decide differently without a new sample, s
-	slotsAt    time.Time                     // of its last digest with new slots
-	needsSlots bool                          // because its VMs have changed since
-	probes     map[planner.VMID]planner.Need // that it answered since the last sample
+	risk       planner.CoreSeconds // in its last round
+	planAt     float64             // from when on a round may decide differently without a new sample, s
+	slotsAt    time.Time           // of its last digest with new slots
+	needsSlots bool                // because its VMs have changed since
 	attempts   map[planner.VMID]planner.Decision
 	rng        *rand.Rand
 
@@ -88,6 +88,7 @@ func (a *headroomPolicy) prepareRun(st *simulation) (err error) {
 		})
 		if g.LocalDisk > 0 {
 			a.vms[v].Disks = []planner.Disk{{Image: &planner.Image{Allocated: int64(g.LocalDisk * (1 << 20))}}}
+			a.vms[v].FailoverBlocker = "has a local disk"
 		}
 		if e := a.o.Faults.WrongForecasts; e > 0 {
 			a.forecastErrors[v] = e * (2*a.rng.Float64() - 1)
@@ -98,7 +99,6 @@ func (a *headroomPolicy) prepareRun(st *simulation) (err error) {
 		a.hosts = append(a.hosts, simulatedAgent{
 			dead:     h.unmanaged || a.o.Faults.DeadAgents > 0 && a.rng.Float64() < a.o.Faults.DeadAgents,
 			attempts: map[planner.VMID]planner.Decision{},
-			probes:   map[planner.VMID]planner.Need{},
 			rng:      rand.New(rand.NewPCG(a.o.Seed, 0xa9e3+uint64(i))),
 			host: planner.Host{
 				ID: planner.HostID(strconv.Itoa(i)), Name: h.ID, Complete: true, View: planner.ClusterView{Stable: true},
@@ -109,12 +109,25 @@ func (a *headroomPolicy) prepareRun(st *simulation) (err error) {
 			},
 		})
 	}
+	for i := range a.hosts {
+		a.hosts[i].planner = simplanner.New(&a.hosts[i].host, &a.policy, a.listLiveHosts)
+	}
 	a.peers = make([]planner.Peer, len(a.hosts))
 	a.stale = make([]bool, len(a.hosts))
 	if st.setup.hasShortSteps() {
 		a.forecasters, err = newForecasters(st, a.o.Without)
 	}
 	return err
+}
+
+func (a *headroomPolicy) listLiveHosts() []planner.Host {
+	hosts := make([]planner.Host, 0, len(a.hosts))
+	for i := range a.hosts {
+		if !a.hosts[i].dead {
+			hosts = append(hosts, a.hosts[i].host)
+		}
+	}
+	return hosts
 }
 
 // canSkipRound says whether no agent plans at time t.
@@ -136,7 +149,6 @@ func (a *headroomPolicy) chooseMigrations(st *simulation, sample bool) []Move {
 		a.updateVMs(st)
 		for i := range a.hosts {
 			a.refreshHost(st, i)
-			clear(a.hosts[i].probes)
 		}
 	}
 	if st.warming {
@@ -237,30 +249,26 @@ func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 func (a *headroomPolicy) planRound(t float64, i int, migrations []Move) []Move {
 	x, at := &a.hosts[i], timeAt(t)
 	a.renewDigests(at)
-	round := planner.BeginLeanRound(at, x.host, a.peers, x.state, a.policy, x.rng, a.completeDigests)
-	x.state, x.planAt = round.State, math.Inf(1)
-	d := round.Decision
+	c := x.planner.Plan(simplanner.Surroundings{
+		Now: func() time.Time { return at }, Peers: a.peers, Random: x.rng, CompletePeers: a.completeDigests,
+		Probe: func(need planner.Need, hosts []planner.HostID) []planner.Offer { return a.probeHosts(at, need, hosts) },
+	})
+	d := &c.Decision
 	x.risk = d.Inputs.Risk
-	if len(d.Candidates) > 0 {
+	switch until, rests := x.planner.RestsUntil(); {
+	case rests:
+		x.planAt = t + until.Sub(at).Seconds()
+	case len(d.Candidates) > 0, d.Action == planner.ActionStuck:
 		x.planAt = t
-		c := round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer { return a.probeHosts(at, need, hosts) })
-		d, x.state = c.Decision, x.state.NoteConclusion(at, c, a.policy)
+	default:
+		x.planAt = math.Inf(1)
 	}
-	if rest := x.state.Rest; rest != nil {
-		x.planAt = t + rest.Until.Sub(at).Seconds()
-	} else if d.Action == planner.ActionStuck {
-		x.planAt = t
-	}
-	if d.Action != planner.ActionMove || d.To == "" {
+	if !simplanner.StartsMigration(&c) {
 		return migrations
 	}
 	v, j := indexOf(d.VM), indexOf(d.To)
-	x.state = x.state.NoteStarted()
-	x.host.Outgoing = append(slices.Clone(x.host.Outgoing), d.VM)
-	x.attempts[d.VM] = d
-	y := &a.hosts[j]
-	y.host.Incoming = append(slices.Clone(y.host.Incoming), planner.Incoming{Need: y.probes[d.VM]})
-	y.state = y.state.NoteSwap(at, &y.host, a.policy)
+	x.attempts[d.VM] = *d
+	x.planner.StartMigration(at, d.VM, a.hosts[j].planner)
 	a.stale[j] = true
 	return append(migrations, Move{VM: v, To: j})
 }
@@ -272,8 +280,7 @@ func (a *headroomPolicy) probeHosts(at time.Time, need planner.Need, hosts []pla
 		if y.dead {
 			continue
 		}
-		offer := planner.MakeOffer(at, y.state.WithSwap(y.host), need, a.policy)
-		y.probes[need.VM], y.host.UnmetNeeds = need, planner.NoteUnmetNeed(y.host.UnmetNeeds, at, need, offer, a.policy)
+		offer := y.planner.AnswerProbe(at, need)
 		if !need.Tentative {
 			y.planAt = 0
 		}
@@ -296,8 +303,6 @@ func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
 	at := timeAt(st.now)
 	id := a.vms[f.vm].ID
 	src, dst := &a.hosts[f.from], &a.hosts[f.to]
-	src.host.Outgoing = slices.DeleteFunc(slices.Clone(src.host.Outgoing), func(v planner.VMID) bool { return v == id })
-	dst.host.Incoming = slices.DeleteFunc(slices.Clone(dst.host.Incoming), func(in planner.Incoming) bool { return in.Need.VM == id })
 	d := src.attempts[id]
 	delete(src.attempts, id)
 	r := planner.MigrationResult{At: at, VM: id, To: dst.host.ID, OK: !f.fails, Bytes: uint64(f.bytes * (1 << 20)),
@@ -307,14 +312,11 @@ func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
 	}
 	if f.fails {
 		r.Why = "injected failure"
-	} else {
-		h := &a.vms[f.vm].History
-		h.Migrations = append(slices.DeleteFunc(slices.Clone(h.Migrations), func(t time.Time) bool { return at.Sub(t) > 24*time.Hour }), at)
-		h.LastMoved, h.LastFrom = at, src.host.ID
 	}
-	if f.end > f.start { // else it never began
-		src.host.Learned = src.host.Learned.Note(r)
+	if f.end <= f.start { // it never began
+		r.CopyTime = 0
 	}
+	src.planner.EndMigration(r, dst.planner, &a.vms[f.vm].History)
 	src.needsSlots, dst.needsSlots = true, true
 	a.refreshHost(st, f.from)
 	a.refreshHost(st, f.to)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/simplanner"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 	"headroom/tests/model"
@@ -12,7 +13,10 @@ import (
 
 // newAgent returns an agent that has just started and has not read its journal yet.
 func (w *world) newAgent(h *host, life int) agent {
+	view := new(planner.Host)
+	listHosts := func() []planner.Host { return w.listReachableHosts(h) }
 	return agent{alive: true, starts: life, boot: w.now, since: w.now, sources: map[int]negotiate.Source{},
+		view: view, planner: simplanner.New(view, &w.policy, listHosts),
 		dest: negotiate.NewDestination(h.id, w.limits), timers: map[timerKey]int{}, needs: map[probeKey]planner.Need{}}
 }
 

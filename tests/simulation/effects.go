@@ -72,6 +72,7 @@ func (w *world) performEffect(h *host, in input, e negotiate.Effect, s *agentSte
 		w.tracef("%s ALARM %s: %s", h.id, e.VM, e.Text)
 	case negotiate.Done:
 		w.countDone(h, e)
+		w.noteRefusals(h, e)
 	}
 }
 
@@ -134,6 +135,7 @@ func (w *world) performLocal(h *host, v int, e negotiate.Effect) {
 		})
 	case negotiate.StartMigration:
 		w.checkStart(h, v, e)
+		h.agent.planner.NoteStarted()
 		w.startMigration(h, v, e)
 	case negotiate.AbortMigration:
 		if j := h.jobs[v]; j != nil && j.phase < libvirtmodel.Switched {

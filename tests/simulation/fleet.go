@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor/libvirtmodel"
+	"headroom/internal/simplanner"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 	"headroom/predict"
@@ -47,8 +48,8 @@ type agent struct {
 	busy    bool
 	writing func() // puts the record on the disk that is being written
 	needs   map[probeKey]planner.Need
-	wanted  []planner.UnmetNeed
-	state   planner.State
+	view    *planner.Host // what its planner sees
+	planner *simplanner.Planner
 	probing bool
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor/libvirtmodel"
+	"headroom/internal/simplanner"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -47,7 +48,6 @@ func (w *world) viewHost(h *host) planner.Host {
 		}
 	}
 	slices.Sort(out.Outgoing)
-	out.UnmetNeeds = planner.FreshUnmetNeeds(h.agent.wanted, w.wallClock(h), w.policy)
 	return out
 }
 
@@ -69,6 +69,34 @@ func (w *world) withLeases(h *host, out planner.Host, leases []negotiate.Lease) 
 	return out
 }
 
+// updatePlanner shows a host with some leases to its planner, and returns that.
+func (w *world) updatePlanner(h *host, leases []negotiate.Lease) *simplanner.Planner {
+	*h.agent.view = w.withLeases(h, w.viewHost(h), leases)
+	return h.agent.planner
+}
+
+// listReachableHosts returns the hosts whose agents would answer one.
+func (w *world) listReachableHosts(from *host) (hosts []planner.Host) {
+	for _, h := range w.hosts {
+		if h.agent.alive && !w.parted(from.n, h.n) {
+			hosts = append(hosts, w.withLeases(h, w.viewHost(h), h.agent.dest.Leases()))
+		}
+	}
+	return hosts
+}
+
+// noteRefusals tells the planner of a migration that has got no lease.
+func (w *world) noteRefusals(h *host, done negotiate.Done) {
+	if done.Outcome != negotiate.OutcomeRefused {
+		return
+	}
+	var refused []planner.RefusedDestination
+	for _, r := range done.Refused {
+		refused = append(refused, planner.RefusedDestination{Host: r.Host, RetryAfter: time.Duration(r.Refusal.RetryAfterMS) * time.Millisecond})
+	}
+	h.agent.planner.NoteRefused(w.wallClock(h), done.VM, refused)
+}
+
 // checkAdmission decides on a Reserve as the agent does: the VM must have been probed within
 // the last minute, and still fit beside the present leases.
 func (w *world) checkAdmission(h *host, r negotiate.Received) *negotiate.Refusal {
@@ -81,9 +109,8 @@ func (w *world) checkAdmission(h *host, r negotiate.Received) *negotiate.Refusal
 		return &negotiate.Refusal{Kind: negotiate.RefusedIncomplete}
 	}
 	leases := slices.DeleteFunc(h.agent.dest.Leases(), func(l negotiate.Lease) bool { return l.VM == r.Message.VM })
-	o := planner.MakeOffer(w.wallClock(h), w.withLeases(h, w.viewHost(h), leases), need, w.policy)
-	if len(o.Refusals) > 0 {
-		return &negotiate.Refusal{Kind: negotiate.RefusedNoRoom, Text: o.Refusals[0].Text}
+	if refusals := w.updatePlanner(h, leases).AnswerReserve(w.wallClock(h), need); len(refusals) > 0 {
+		return &negotiate.Refusal{Kind: negotiate.RefusedNoRoom, Text: refusals[0].Text}
 	}
 	return nil
 }
@@ -171,60 +198,50 @@ func (w *world) planRound(h *host) {
 			demand += float64(w.vms[v].plan.NowCPU)
 		}
 	}
-	if demand < 0.8*float64(h.capacity.CPU) {
-		h.agent.state = planner.State{}
-		return
+	if demand >= 0.8*float64(h.capacity.CPU) {
+		w.runRound(h)
 	}
-	host := w.withLeases(h, w.viewHost(h), h.agent.dest.Leases())
-	round := planner.BeginRound(w.wallClock(h), host, w.listPeers(h), h.agent.state, w.policy, w.rng)
-	if h.agent.state = round.State; len(round.Decision.Candidates) == 0 {
-		return
-	}
-	h.agent.probing = true
+}
+
+// runRound runs the planner as a coroutine, because it waits for its delay and its probes in virtual time.
+func (w *world) runRound(h *host) {
+	var resume func() (struct{}, bool)
 	life := h.agent.starts
-	w.schedule(round.Decision.Delay, func() {
-		if h.agent.starts == life {
-			w.finishRound(h, round)
+	wake := func() {
+		if h.agent.starts == life && h.agent.alive {
+			resume()
 		}
-	})
-}
-
-// probe is one question of a round to other hosts.
-type probe struct {
-	need  planner.Need
-	hosts []planner.HostID
-}
-
-// finishRound chooses VM and destination, as the agent does. Round.Finish waits for the answers to each of its
-// probes, so it runs as a coroutine that goes on when they have come in virtual time.
-func (w *world) finishRound(h *host, round *planner.Round) {
-	var offers []planner.Offer
-	var c planner.Conclusion
-	nextProbe, stop := iter.Pull(func(yield func(probe) bool) {
-		c = round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
-			if !yield(probe{need, hosts}) {
+	}
+	round := func(yield func(struct{}) bool) {
+		isLive := true
+		sleep := func(delay time.Duration) {
+			w.schedule(delay, wake)
+			isLive = yield(struct{}{})
+		}
+		probe := func(need planner.Need, hosts []planner.HostID) (offers []planner.Offer) {
+			if !isLive {
 				return nil
 			}
+			w.probeHosts(h, w.vmOf[need.VM], need, hosts, func(answers []planner.Offer) {
+				offers = answers
+				wake()
+			})
+			isLive = yield(struct{}{})
 			return offers
-		})
-	})
-	if last := w.searches[h]; last != nil { // it still waits if its agent has died
-		last()
-	}
-	w.searches[h] = stop
-	var goOn func([]planner.Offer)
-	goOn = func(answers []planner.Offer) {
-		offers = answers
-		if p, asks := nextProbe(); asks {
-			w.probeHosts(h, w.vmOf[p.need.VM], p.need, p.hosts, goOn)
-			return
 		}
-		h.agent.probing, h.agent.state = false, h.agent.state.NoteConclusion(w.wallClock(h), c, w.policy)
-		if len(c.Destinations) > 0 && c.Decision.Action == planner.ActionMove {
+		c := w.updatePlanner(h, h.agent.dest.Leases()).Plan(simplanner.Surroundings{
+			Now: func() time.Time { return w.wallClock(h) }, Peers: w.listPeers(h), Random: w.rng, Sleep: sleep, Probe: probe})
+		h.agent.probing = false
+		if isLive && simplanner.StartsMigration(&c) {
 			w.startAttempt(h, w.vmOf[c.Decision.VM], c.Destinations, &c.Decision)
 		}
 	}
-	goOn(nil)
+	if stop := w.searches[h]; stop != nil { // it still waits if its agent has died
+		stop()
+	}
+	h.agent.probing = true
+	resume, w.searches[h] = iter.Pull(round)
+	resume()
 }
 
 // endSearches ends the coroutines that still wait at the end of a run.
@@ -283,9 +300,7 @@ func (w *world) answerProbe(h *host, v, from int, need planner.Need) (planner.Of
 			}
 		})
 	}
-	o := planner.MakeOffer(w.wallClock(h), w.withLeases(h, w.viewHost(h), h.agent.dest.Leases()), need, w.policy)
-	h.agent.wanted = planner.NoteUnmetNeed(h.agent.wanted, w.wallClock(h), need, o, w.policy)
-	return o, true
+	return w.updatePlanner(h, h.agent.dest.Leases()).AnswerProbe(w.wallClock(h), need), true
 }
 
 func holdsSlot(s negotiate.DestState) bool {

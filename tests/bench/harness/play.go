@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/simplanner"
 	"headroom/planner"
 	"headroom/planner/simulate"
 	"headroom/predict"
@@ -58,13 +59,12 @@ type vmState struct {
 
 type hostState struct {
 	planner.Host
-	state  planner.State
-	random *rand.Rand
+	planner *simplanner.Planner
+	random  *rand.Rand
 	// phase is the round of each step in which it plans in any case, and dueAt another one.
 	phase, dueAt int
 	// refreshedAt is the round whose demand its VMs have, and digestAt that of its digest; -1: they are outdated.
 	refreshedAt, digestAt int
-	probes                map[planner.VMID]planner.Need
 }
 
 // copying is a migration under way.
@@ -97,6 +97,7 @@ func newCluster(s *workload.Site, known Knowledge, o Options) *cluster {
 			Measured: true, Guarded: true, DirtyRate: planner.BytesPerSecond(mib * s.DirtyRate(i)), HasDirtyRate: true}
 		if spec.LocalDisk > 0 {
 			vm.Disks = []planner.Disk{{Image: &planner.Image{Allocated: int64(mib * spec.LocalDisk)}}}
+			vm.FailoverBlocker = "has a local disk"
 		}
 		c.vms = append(c.vms, vmState{VM: vm, host: s.Start[i], step: -1, far: -1})
 	}
@@ -105,9 +106,20 @@ func newCluster(s *workload.Site, known Knowledge, o Options) *cluster {
 			CPUs: spec.PEs, Capacity: planner.Capacity{CPU: planner.Cores(spec.PEs), Memory: planner.MiB(spec.Memory)},
 			Horizon: nearSteps * roundSeconds * time.Second}
 		c.hosts = append(c.hosts, hostState{Host: host, random: rand.New(rand.NewPCG(o.Timing, uint64(2+i))),
-			phase: c.random.IntN(roundsPerStep), refreshedAt: -1, digestAt: -1, probes: map[planner.VMID]planner.Need{}})
+			phase: c.random.IntN(roundsPerStep), refreshedAt: -1, digestAt: -1})
+	}
+	for i := range c.hosts {
+		c.hosts[i].planner = simplanner.New(&c.hosts[i].Host, &c.policy, c.listHosts)
 	}
 	return c
+}
+
+func (c *cluster) listHosts() (hosts []planner.Host) {
+	for i := range c.hosts {
+		c.refreshHost(i)
+		hosts = append(hosts, c.hosts[i].Host)
+	}
+	return hosts
 }
 
 // TimeAt returns the time on the planners' clocks in a second of the replay.
@@ -146,22 +158,19 @@ func (c *cluster) planRound(host int) {
 	h, now := &c.hosts[host], c.now()
 	c.renewDigests()
 	c.refreshHost(host)
-	h.UnmetNeeds = planner.FreshUnmetNeeds(h.UnmetNeeds, now, c.policy)
-	round := planner.BeginLeanRound(now, h.Host, c.peers, h.state, c.policy, h.random, func() {})
-	d := round.Decision
-	h.state, h.dueAt = round.State, c.round+roundsPerStep
+	conclusion := h.planner.Plan(simplanner.Surroundings{Now: c.now, Peers: c.peers, Random: h.random, CompletePeers: func() {}, Probe: c.probeHosts})
+	d := conclusion.Decision
+	h.dueAt = c.round + roundsPerStep
 	if len(d.Candidates) > 0 {
-		conclusion := round.Finish(c.probeHosts)
-		d, h.state = conclusion.Decision, h.state.NoteConclusion(now, conclusion, c.policy)
 		h.dueAt = c.round + 1
 	}
-	if rest := h.state.Rest; rest != nil {
-		h.dueAt = c.round + int(rest.Until.Sub(now)/time.Second+roundSeconds-1)/roundSeconds
+	if until, rests := h.planner.RestsUntil(); rests {
+		h.dueAt = c.round + int(until.Sub(now)/time.Second+roundSeconds-1)/roundSeconds
 	}
 	if c.OnDecision != nil {
 		c.OnDecision(c.round*roundSeconds, &d)
 	}
-	if d.Action == planner.ActionMove && d.To != "" {
+	if simplanner.StartsMigration(&conclusion) {
 		c.startCopy(host, &d)
 	}
 }
@@ -175,9 +184,7 @@ func (c *cluster) probeHosts(need planner.Need, ids []planner.HostID) (offers []
 		host := c.indexOfHost(id)
 		c.refreshHost(host)
 		h := &c.hosts[host]
-		offer := planner.MakeOffer(c.now(), h.state.WithSwap(h.Host), need, c.policy)
-		h.probes[need.VM] = need
-		h.UnmetNeeds = planner.NoteUnmetNeed(h.UnmetNeeds, c.now(), need, offer, c.policy)
+		offer := h.planner.AnswerProbe(c.now(), need)
 		if !need.Tentative {
 			h.dueAt = 0
 		}
@@ -195,10 +202,7 @@ func (c *cluster) startCopy(from int, d *planner.Decision) {
 	c.copying = append(c.copying, copying{m, d.Evaluation.Cost})
 
 	source, destination := &c.hosts[from], &c.hosts[m.To]
-	source.state = source.state.NoteStarted()
-	source.Outgoing = []planner.VMID{d.VM}
-	destination.Incoming = append(slices.Clip(destination.Incoming), planner.Incoming{Need: destination.probes[d.VM]})
-	destination.state = destination.state.NoteSwap(c.now(), &destination.Host, c.policy)
+	source.planner.StartMigration(c.now(), d.VM, destination.planner)
 	source.digestAt, destination.digestAt = -1, -1
 }
 
@@ -214,16 +218,12 @@ func (c *cluster) endCopies() {
 
 func (c *cluster) endCopy(m copying) {
 	vm, source, destination, now := &c.vms[m.VM], &c.hosts[m.From], &c.hosts[m.To], c.now()
-	source.state = source.state.NoteSwap(now, &source.Host, c.policy) // as its last round during the copy has done
-	destination.state = destination.state.NoteSwap(now, &destination.Host, c.policy)
 	vm.host = m.To
-	vm.History = planner.MigrationHistory{LastMoved: now, LastFrom: source.ID, Migrations: append(slices.Clip(vm.History.Migrations), now)}
 	seconds := m.End - m.Start
-	source.Learned = source.Learned.Note(planner.MigrationResult{At: now, VM: vm.ID, To: destination.ID, OK: true,
+	result := planner.MigrationResult{At: now, VM: vm.ID, To: destination.ID, OK: true,
 		Bytes: uint64(seconds * mib * c.site.Hosts[m.From].Bandwidth), CopyTime: time.Duration(seconds * float64(time.Second)),
-		PredictedCopyTime: m.predicted.CopyTime, Blackout: m.predicted.Blackout, PredictedBlackout: m.predicted.Blackout})
-	source.Outgoing = nil
-	destination.Incoming = slices.DeleteFunc(slices.Clone(destination.Incoming), func(in planner.Incoming) bool { return in.Need.VM == vm.ID })
+		PredictedCopyTime: m.predicted.CopyTime, Blackout: m.predicted.Blackout, PredictedBlackout: m.predicted.Blackout}
+	source.planner.EndMigration(result, destination.planner, &vm.History)
 	for _, h := range []*hostState{source, destination} {
 		h.refreshedAt, h.digestAt, h.dueAt = -1, -1, 0
 	}

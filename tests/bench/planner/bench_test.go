@@ -160,8 +160,8 @@ func TestSettle(t *testing.T) {
 func TestSettleConcurrency(t *testing.T) {
 	hosts := []planner.Host{host("a", vm("1", 1), vm("2", 1), vm("3", 1)), host("b", vm("4", 1), vm("5", 1), vm("6", 1)), host("c")}
 	rng := rand.New(rand.NewPCG(1, 1))
-	s := planningHosts{hosts: hosts, p: policy(), rng: rng, states: make([]planner.State, 3), peers: peersOf(hosts, policy()),
-		index: map[planner.HostID]int{"a": 0, "b": 1, "c": 2}}
+	s := newPlanningHosts(hosts, policy(), rng)
+	s.peers = peersOf(hosts, policy())
 	if moved := s.planRound(epoch); moved != 1 || len(hosts[2].VMs) != 1 {
 		t.Errorf("%d moves, %d VMs arrived: the only free host takes one at a time", moved, len(hosts[2].VMs))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/simplanner"
 	"headroom/planner"
 	"headroom/tests/bench/runner"
 )
@@ -22,10 +23,7 @@ const (
 // any more. The forecasts do not change, but time passes, so rests and back-offs
 // end. Migrations have ended by the next round.
 func planUntilSettled(hosts []planner.Host, p planner.Policy, rng *rand.Rand) outcome {
-	s := planningHosts{hosts: hosts, p: p, rng: rng, states: make([]planner.State, len(hosts)), index: map[planner.HostID]int{}}
-	for i := range hosts {
-		s.index[hosts[i].ID] = i
-	}
+	s := newPlanningHosts(hosts, p, rng)
 	began := runner.CPUTime()
 	s.peers = peersOf(hosts, p)
 	var out outcome
@@ -46,10 +44,19 @@ type planningHosts struct {
 	hosts      []planner.Host
 	p          planner.Policy
 	rng        *rand.Rand
-	states     []planner.State
+	planners   []*simplanner.Planner
 	peers      []planner.Peer
 	index      map[planner.HostID]int
 	migrations []plannedMigration // moves of the round
+}
+
+func newPlanningHosts(hosts []planner.Host, p planner.Policy, rng *rand.Rand) *planningHosts {
+	s := &planningHosts{hosts: hosts, p: p, rng: rng, index: map[planner.HostID]int{}}
+	for i := range hosts {
+		s.index[hosts[i].ID] = i
+		s.planners = append(s.planners, simplanner.New(&hosts[i], &s.p, func() []planner.Host { return hosts }))
+	}
+	return s
 }
 
 type plannedMigration struct {
@@ -61,15 +68,13 @@ type plannedMigration struct {
 func (s *planningHosts) planRound(at time.Time) int {
 	s.migrations = s.migrations[:0]
 	for _, i := range s.rng.Perm(len(s.hosts)) {
-		s.states[i] = s.planHost(at, i)
+		s.planHost(at, i)
 	}
 	for _, m := range s.migrations {
 		from, to := &s.hosts[m.from], &s.hosts[m.to]
-		from.Outgoing, to.Incoming = nil, nil
+		vm := &from.VMs[slices.IndexFunc(from.VMs, func(vm planner.VM) bool { return vm.Name == m.vm })]
+		s.planners[m.from].EndMigration(planner.MigrationResult{At: at, VM: vm.ID, To: to.ID, OK: true}, s.planners[m.to], &vm.History)
 		transferVM(from, to, m.vm)
-		history := &to.VMs[len(to.VMs)-1].History
-		history.Migrations = append(slices.Clone(history.Migrations), at)
-		history.LastMoved, history.LastFrom = at, from.ID
 	}
 	for _, m := range s.migrations {
 		s.peers[m.from], s.peers[m.to] = planner.HostDigest(s.hosts[m.from], s.p, at), planner.HostDigest(s.hosts[m.to], s.p, at)
@@ -78,24 +83,20 @@ func (s *planningHosts) planRound(at time.Time) int {
 }
 
 // planHost is the round of host i. It begins the migration that the host decides on.
-func (s *planningHosts) planHost(at time.Time, i int) planner.State {
-	h := &s.hosts[i]
-	round := planner.BeginRound(at, *h, s.peers, s.states[i], s.p, s.rng)
-	c := round.Finish(func(need planner.Need, hosts []planner.HostID) (offers []planner.Offer) {
+func (s *planningHosts) planHost(at time.Time, i int) {
+	probe := func(need planner.Need, hosts []planner.HostID) (offers []planner.Offer) {
 		for _, id := range hosts {
-			offers = append(offers, planner.MakeOffer(at, s.hosts[s.index[id]], need, s.p))
+			offers = append(offers, s.planners[s.index[id]].AnswerProbe(at, need))
 		}
 		return offers
-	})
-	d, st := &c.Decision, round.State.NoteConclusion(at, c, s.p)
-	if d.Action != planner.ActionMove {
-		return st
 	}
-	j := s.index[d.To]
-	h.Outgoing = append(h.Outgoing, d.VM)
-	s.hosts[j].Incoming = append(s.hosts[j].Incoming, planner.Incoming{Need: *d.Need})
-	s.migrations = append(s.migrations, plannedMigration{vm: d.VMName, from: i, to: j})
-	return st.NoteStarted()
+	c := s.planners[i].Plan(simplanner.Surroundings{Now: func() time.Time { return at }, Peers: s.peers, Random: s.rng, Probe: probe})
+	if !simplanner.StartsMigration(&c) {
+		return
+	}
+	to := s.index[c.Decision.To]
+	s.planners[i].StartMigration(at, c.Decision.VM, s.planners[to])
+	s.migrations = append(s.migrations, plannedMigration{vm: c.Decision.VMName, from: i, to: to})
 }
 
 // transferVM moves a VM, given by name, to the end of another host's list.
