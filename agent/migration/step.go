@@ -239,6 +239,7 @@ func (m *Manager) sendMessage(ctx context.Context, e negotiate.Send) {
 		return
 	}
 	m.trackMessage(e.Message.VM, e.Message)
+	m.publishSnapshot() // the peer may act on the message before this step has ended
 	m.runCall(ctx, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 		defer cancel()
