@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -143,6 +145,29 @@ func (s *bufferedStream) Close() error {
 	}
 	s.raw.mu.Unlock()
 	return s.Conn.Close()
+}
+
+// DiscardUnsent resets the connection if the other host has yet to receive some data. After Close, the kernel would
+// still deliver it.
+func (s *bufferedStream) DiscardUnsent() error {
+	conn, isTCP := s.raw.Conn.(*net.TCPConn)
+	if !isTCP {
+		return nil
+	}
+	unsent, err := countUnsentBytes(conn)
+	if err != nil || unsent == 0 {
+		return err
+	}
+	return errors.Join(conn.SetLinger(0), s.raw.Close())
+}
+
+func countUnsentBytes(conn *net.TCPConn) (count int, err error) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	controlErr := raw.Control(func(fd uintptr) { count, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	return count, errors.Join(controlErr, err)
 }
 
 // serveStream asks the handler, and then runs it with the connection.

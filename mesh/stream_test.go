@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -119,5 +120,37 @@ func TestCloseEndsWrite(t *testing.T) {
 	}
 	if err := <-ended; err == nil || time.Since(begun) > 3*time.Second { // TLS by itself waits for five seconds
 		t.Errorf("the write ended %v after Close with %v", time.Since(begun), err)
+	}
+}
+
+func TestDiscardedDataNeverArrives(t *testing.T) {
+	t.Parallel() // it waits for real time
+	a, b := startPair(t, newTestCA(t, "lab"))
+	mayRead := make(chan struct{})
+	readErr := make(chan error, 1)
+	b.HandleStream("slow", func(context.Context, HostID, []byte) (func(Stream) error, error) {
+		return func(s Stream) error {
+			<-mayRead
+			_, err := io.Copy(io.Discard, s)
+			readErr <- err
+			return nil
+		}, nil
+	})
+	opened, err := a.OpenStream(t.Context(), "b", "slow", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream := opened.(*bufferedStream)
+	for err == nil { // until the buffers are full
+		_ = stream.SetWriteDeadline(time.Now().Add(300 * time.Millisecond)) // Write reports a broken connection
+		_, err = stream.Write(make([]byte, 256<<10))
+	}
+	if err := stream.DiscardUnsent(); err != nil {
+		t.Error(err)
+	}
+	_ = stream.Close() // it should be closed already
+	close(mayRead)
+	if err := <-readErr; !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the other host read until %v, want a reset", err)
 	}
 }

@@ -70,6 +70,9 @@ func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Rout
 	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
 		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
 	}
+	if route.DiscardMemory != nil {
+		route.DiscardMemory()
+	}
 }
 
 // awaitFlush waits while QEMU neither answers nor sends, as when the switchover flushes disks on hung storage. It

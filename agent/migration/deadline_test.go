@@ -103,3 +103,20 @@ func TestHangingQEMUStallsWithoutADecision(t *testing.T) {
 		b.wantRunner("a")
 	})
 }
+
+// QEMU has sent its last page, so libvirt's abort has no effect. The link would deliver the rest within a second.
+func TestAbortDiscardsMemoryInTransit(t *testing.T) {
+	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+		var release func()
+		b.route.DiscardMemory = func() { release() }
+		release = b.startHanging(waitsForDestination)
+		time.Sleep(time.Second)
+		b.nodes["a"].manager.HandleEvent(hypervisor.Event{Kind: hypervisor.EventDefined, ID: string(vmID)})
+		time.Sleep(time.Second)
+		if now := b.nodes["a"].manager.Snapshot(); len(now.Outgoing) > 0 {
+			t.Errorf("the copy goes on: %+v", now)
+		}
+		b.settle(5 * time.Second)
+		b.wantRunner("a")
+	})
+}

@@ -120,6 +120,9 @@ type Route struct {
 	Explain func(ctx context.Context) error
 	// Cancel ends a migration that libvirt cannot abort; nil: it can.
 	Cancel func()
+	// DiscardMemory drops the memory that is on its way, if it is not nil. libvirt's abort has no effect once QEMU has
+	// sent the last page, although a slow link may still need seconds to deliver it.
+	DiscardMemory func()
 	// CloseData ends the connections for disks and memory, if it is not nil. libvirt's abort waits for them.
 	CloseData func()
 	// CloseControl ends all connections, if it is not nil. libvirt cannot abort a call to the destination.

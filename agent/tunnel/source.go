@@ -47,6 +47,8 @@ type Route struct {
 	stop          context.CancelFunc
 	dataCtx       context.Context // also ends with CloseData
 	stopData      context.CancelFunc
+	memoryCtx     context.Context // ends only with DiscardMemory
+	stopMemory    context.CancelFunc
 	quiet         idleTimer // since the destination's last sign of life
 	listeners     []*net.UnixListener
 	wg            sync.WaitGroup
@@ -76,6 +78,7 @@ func (s *Source) Open(e negotiate.StartMigration, vmName string, withDisks bool)
 	r := &Route{ControlURI: controlURI(s.Transport.Scheme, control), source: s, to: mesh.HostID(e.To)}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.dataCtx, r.stopData = context.WithCancel(r.ctx)
+	r.memoryCtx, r.stopMemory = context.WithCancel(context.Background())
 	r.disks = map[*diskActivity]bool{}
 	r.pacer.bytesPerSecond, r.pacer.pacedBytes = e.Tuning.DiskSpeed, e.Tuning.PacedBytes
 	ask := request{VM: e.VM, Attempt: e.Attempt, Lease: e.Lease}
@@ -174,6 +177,9 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 	}
 	// The local end comes first: closing a stream can wait for the other host.
 	defer context.AfterFunc(ctx, func() { _, _ = conn.Close(), stream.Close() })()
+	if buffered, ok := stream.(discarder); ok && !ask.Control && !ask.Disks {
+		defer context.AfterFunc(r.memoryCtx, func() { _ = buffered.DiscardUnsent() })() // it fails only if the stream is closed
+	}
 	var disk diskActivity
 	if ask.Disks {
 		defer r.watchDisk(&disk)()

@@ -125,6 +125,14 @@ func (r *Route) abort(why error) {
 	r.stop()
 }
 
+// discarder is a stream with a send buffer.
+type discarder interface {
+	DiscardUnsent() error
+}
+
+// DiscardMemory drops the memory that QEMU has sent and the destination has not received, which fails the copy.
+func (r *Route) DiscardMemory() { r.stopMemory() }
+
 // CloseData ends the connections for disks and memory, which fails an incomplete copy and releases the guest's writes.
 // The control connection stays, so that libvirt can clean up or finish a complete copy.
 func (r *Route) CloseData() { r.stopData() }

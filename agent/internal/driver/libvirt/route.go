@@ -53,6 +53,7 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	out.DestURI, out.DataURI, out.DisksURI, out.Close = r.ControlURI, r.DataURI, r.DisksURI, r.Close
 	out.BytesSent = func() uint64 { return files.Bytes + r.BytesSent() }
 	out.CloseData, out.HasSentMemory = r.CloseData, r.HasSentMemory
+	out.DiscardMemory = r.DiscardMemory
 	out.CloseControl = r.CloseControl
 	out.IsPrepared = r.IsPrepared
 	out.AwaitsDestination = r.AwaitsDestination
