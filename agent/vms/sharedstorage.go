@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/internal/resource"
+	"headroom/agent/platform"
 )
 
 // maxCounterGap is how long the last figures stand for a VM whose counters cannot be read, as while it is busy.
@@ -17,7 +18,7 @@ type sharedIO struct {
 	isKnown     bool
 	missingFor  time.Duration
 	load, delay float64
-	// bytes are those of its disks, and traffic what the uplinks carry for them.
+	// bytes are those that the kernel does not count as disk I/O, and traffic is what the uplinks carry for all its disks.
 	bytes, traffic [resource.Directions]float64
 }
 
@@ -49,11 +50,21 @@ func (v *trackedVM) applySharedStorage(loss *resource.Loss, disk resource.DiskUs
 		loss[resource.Disk] = max(loss[resource.Disk], use.Loss)
 		v.shared.load += use.Load
 		v.shared.delay = max(v.shared.delay, use.Delay)
-		for direction, bytes := range use.Bytes {
-			v.shared.bytes[direction] += bytes
-		}
+		v.addUncountedBytes(use)
 	}
 	v.Usage.Shared = resource.AverageSharedUses(v.Usage.Shared, disk.Shared, interval)
+}
+
+// addUncountedBytes leaves out mounted file systems, whose I/O the kernel counts.
+func (v *trackedVM) addUncountedBytes(use *resource.SharedUse) {
+	_, hasOnlyNetworkDisks := v.Domain.HasNetworkDisks()
+	isFileSystem := use.Protocol == platform.ProtocolNFS || use.Protocol == platform.ProtocolSMB
+	if isFileSystem && !hasOnlyNetworkDisks {
+		return
+	}
+	for direction, bytes := range use.Bytes {
+		v.shared.bytes[direction] += bytes
+	}
 }
 
 // applyOutages counts all the time of a stalled VM as lost. Its counters show only completed requests.
