@@ -251,13 +251,15 @@ func (s *source) planPacedCopy(vm *VM, link LinkEstimate, dst *destination) copy
 		there = findCopyUplink(&dst.host, MeasureIn, full)
 		diskSpeed = s.slowForDestination(vm, diskSpeed, dst.Channels.findCopySpeed(vm, dst.DiskCopySpeed))
 	}
-	speed := min(here.findCopySpeed(full), there.findCopySpeed(full))
-	link.Bandwidth = max(speed, plan.dirtyRate/pacedDirtyRatio)
-	isFutile := here.isSaturatedBy(link.Bandwidth) || there.isSaturatedBy(link.Bandwidth)
-	if link.Bandwidth < plan.link.Bandwidth && !isFutile {
+	// The limit also applies above the link's estimate, which an earlier copy on a busy uplink may have lowered.
+	limit := min(here.findCopyLimit(full), there.findCopyLimit(full))
+	limit = max(limit, plan.dirtyRate/pacedDirtyRatio)
+	isFutile := here.isSaturatedBy(limit) || there.isSaturatedBy(limit)
+	if limit < noCopyLimit && !isFutile {
+		link.Bandwidth = min(limit, full)
 		if paced := planCopy(vm, link, &s.h.Learned, s.p); len(paced.refusals) == 0 && paced.time <= s.p.MaxCopyTime/2 {
 			plan = paced
-			plan.pace.Link, plan.unpacedSpeed = link.Bandwidth, full
+			plan.pace.Link, plan.unpacedSpeed = limit, full
 		}
 	}
 	// Without a limit, the speed of the disks is a guess, which must not delay the relief of another resource.
@@ -279,12 +281,14 @@ func (s *source) slowForDestination(vm *VM, here, there BytesPerSecond) BytesPer
 	return min(here, there)
 }
 
-// findCopySpeed returns how much of its full speed a copy should use on the uplink.
-func (u uplinkLoad) findCopySpeed(full BytesPerSecond) BytesPerSecond {
+const noCopyLimit BytesPerSecond = math.MaxFloat64
+
+// findCopyLimit returns how much of the uplink a copy may use, given its estimated full speed.
+func (u uplinkLoad) findCopyLimit(full BytesPerSecond) BytesPerSecond {
 	if u.present <= busyLinkShare*u.limit || float64(full) > otherLinkFactor*u.limit {
-		return full
+		return noCopyLimit
 	}
-	return min(full, BytesPerSecond(max(spareLinkShare*(u.limit-u.present), leastLinkShare*u.limit)))
+	return BytesPerSecond(max(spareLinkShare*(u.limit-u.present), leastLinkShare*u.limit))
 }
 
 // isSaturatedBy reports whether a copy at some speed leaves the VMs too little. Pacing it would then only prolong their wait.

@@ -25,6 +25,7 @@ func TestCopiesArePaced(t *testing.T) {
 			s.host = risk.Host{Limits: risk.Limits{risk.Disk: 200e6}, Demand: risk.Demand{risk.Disk: {Ahead: []float32{250e6, 250e6}}}}
 			d.DiskCopySpeed = 50e6
 		}, Pace{Disks: 80e6}},
+		"low estimate":    {func(s *source, _ *VM, _ *destination) { s.host = uplink(8e9, 4e9) }, Pace{Link: 1.6e9, Disks: 100e6}},
 		"another link":    {func(s *source, _ *VM, _ *destination) { s.host = uplink(100e6, 50e6) }, Pace{Disks: 100e6}},
 		"busy memory":     {func(s *source, vm *VM, _ *destination) { s.host, vm.DirtyRate = uplink(1e9, 500e6), 100e6 }, Pace{Link: 400e6, Disks: 100e6}},
 		"drain":           {func(s *source, _ *VM, _ *destination) { s.h.Draining = true }, Pace{}},
