@@ -38,7 +38,11 @@ type resourceResult struct {
 }
 
 // comparison has the outcome of each policy in one timing.
-type comparison struct{ None, Placed, Agents, Fixed outcome }
+type comparison struct {
+	None, Placed, Agents, Fixed outcome
+	// Learned is that of agents that know from the start where balloons inflate; nil: they have met no such limit.
+	Learned *outcome `json:",omitempty"`
+}
 
 func (o *options) drawSite(t *testing.T, r workload.Recipe) *site {
 	trace, err := traces.ReadToCompare(filepath.Join(o.traces, r.Trace), nil, 1)
@@ -101,6 +105,11 @@ func (o *options) measureResourceSite(ctx context.Context, t *testing.T, recipe 
 		c := comparison{None: s.none, Placed: s.placed, Fixed: s.playReactive(ctx, t)}
 		if !o.skipsAgents {
 			c.Agents = o.playAgents(ctx, t, &s.modelSite)
+		}
+		if c.Agents.balloonLimit > 0 {
+			learned := s.modelSite
+			learned.knownBalloonLimit = c.Agents.balloonLimit
+			c.Learned = new(o.playAgents(ctx, t, &learned))
 		}
 		fmt.Fprintf(os.Stderr, "%s, timing %d: %s: %+v\n", r.Name, timing+1, r.Description, c)
 		r.Timings = append(r.Timings, c)

@@ -35,6 +35,8 @@ type modelSite struct {
 	overcommit float64
 	// timing chooses the bursts, the noise, and when and in which order the agents start.
 	timing int
+	// knownBalloonLimit is stored on each host before its agent starts; 0: none is.
+	knownBalloonLimit float64
 }
 
 type modelVM struct {
@@ -131,6 +133,9 @@ func (s *modelSite) startAgents(cluster *sites.Site) {
 			}
 		}
 	}
+	if s.knownBalloonLimit > 0 {
+		storeBalloonLimit(cluster, s.knownBalloonLimit)
+	}
 	startAgents(cluster, s.timing)
 }
 
@@ -141,6 +146,8 @@ type outcome struct {
 	SlowMinutes, Migrations int
 	// byMinute splits Lost.
 	byMinute []float64
+	// balloonLimit is the lowest that an agent has learned; 0: none has.
+	balloonLimit float64
 }
 
 // watch lets the site's time pass, and calls act after each minute.
@@ -178,6 +185,7 @@ func (s *modelSite) playAgents(ctx context.Context, t *testing.T) (o outcome, a 
 		s.startAgents(cluster)
 		o = s.watch(ctx, cluster, func() {})
 		o.Migrations = len(cluster.ListMigrations())
+		o.balloonLimit = readBalloonLimit(cluster)
 		a.decisions, a.lostByMinute = readAllDecisions(cluster), o.byMinute
 	})
 	return o, a

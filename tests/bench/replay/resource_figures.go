@@ -119,6 +119,7 @@ func computeResourceFigures(results []*resourceResult) (f resourceFigures) {
 }
 
 const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB, for six hours. One resource is scarce, and the others are ample.
+  Except at the memory sites, all memory is resident, because a simulated copy sends all of it.
   The held-out sites are from another month than the tuning sites, except two-disks-2: that one was held out until its losses were studied.
 - The multi-pool sites (two-disks, two-uplinks) have 18 VMs: eight on each storage pool or bridge, and two on both. Each pool is
   scaled to its own capacity, and is full at some time. Device names differ between hosts. On a crossed site, the last host has
@@ -176,6 +177,7 @@ func showResourceSections(page *report.Page, results []*resourceResult) {
 	}
 	page.ShowSection("Memory, disk, network and SMT", "Lost VM-seconds / slow VM-minutes / migrations, in mode `auto`, "+
 		"as means over the timings. The range of the single timings is in brackets.", b.String())
+	showLearnedSection(page, results)
 	b.Reset()
 	b.WriteString("| site | trace | day, hour | seed | cores, GiB | mean load, % | |\n| --- | --- | --: | --: | --: | --: | --- |\n")
 	for _, r := range results {
