@@ -33,7 +33,7 @@ func (c *Conductor) listProblemKeys(ctx context.Context) (keys []ProblemKey, _ e
 
 // drainEffects are the warnings that a drain can cause while its VMs are away. packaging/ansible/gates.yml has the same list.
 var drainEffects = []string{"n_plus_1_lost", "contention", "rule_broken", "drain_stuck", "approval_waiting", "memory_overcommit_too_low",
-	"storage_space_low", "thin_metadata_low", "backup_lost", "replication_broken"}
+	"storage_space_low", "thin_metadata_low", "replication_broken"}
 
 // isBlockedBy reports whether a problem keeps the run from going on.
 func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
