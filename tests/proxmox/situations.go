@@ -64,7 +64,7 @@ var migrationSituations = []Situation{
 	{Name: "history is imported", guest: func(g *guest) { g.meanCPU = 0.25 }, prepare: hasNeighbour(func(g *guest) { g.meanCPU = 0.5 }),
 		play: inOrder(retryStep(expectOutput("h0", "status -v", "forecast for 2 of 2 VMs")),
 			expectOutput("h0", "simulate --cluster", "(?s)2 VMs on 3 hosts.*<nil>"),
-			expectOutput("h0", "report", "(?s)Before h0 measured, .* used up to [0-9.]+ cores.*<nil>"))},
+			expectOutput("h0", "report", "(?s)VMs of h0 that have imported history peaked at [0-9.]+ of .*<nil>"))},
 	{Name: "an external migration is counted, and the history follows", guest: func(g *guest) { g.meanCPU = 0.25 }, home: "h2",
 		play: inOrder(retryStep(expectOutput("h0", "status -v", "forecast for 1 of 1 VMs")),
 			changeState(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),
@@ -84,7 +84,10 @@ var migrationSituations = []Situation{
 	{Name: "a replicated disk", play: migrations, home: "h1", requests: 1,
 		guest: func(g *guest) { g.localDisks, g.replicas = []object{localDisk}, []string{"h1"} }},
 	{Name: "a local disk does not fit", guest: hasLocal(localDisk, "headroom.disks.move"), play: isRefused("in local-lvm, where 0 MiB are usable"),
-		cluster: func(s *state) { s.rights = append(s.rights, "Datastore.Audit") }},
+		cluster: func(s *state) {
+			seesStorage(s)
+			s.freeSpace = 100 << 20 // less than the reserve
+		}},
 	{Name: "a local disk", guest: hasLocal(localDisk, ""), play: isRefused("give the VM the tag headroom.disks.move")},
 	{Name: "a local disk that may move", guest: hasLocal(localDisk, "prod;headroom.disks.move"), play: migrations, home: "h1", requests: 1},
 	{Name: "a local disk with a snapshot", play: isRefused("has snapshots"),
