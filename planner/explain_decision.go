@@ -83,8 +83,10 @@ type Inputs struct {
 	Leases   int         `json:"leases"`
 	Incoming int         `json:"incoming"`
 	Outgoing int         `json:"outgoing"`
-	Peers    int         `json:"peers"`
-	Missing  []string    `json:"missing,omitempty"`
+	// Containers are not among the VMs.
+	Containers int      `json:"containers,omitempty"`
+	Peers      int      `json:"peers"`
+	Missing    []string `json:"missing,omitempty"`
 	// Assumed lists VMs whose demand is assumed, each with the reason.
 	Assumed []string `json:"assumed,omitempty"`
 	// BrokenRules are the requirements of owners that do not hold on this host.

@@ -183,13 +183,14 @@ func (r *Round) recordInputs() {
 	in := &r.Decision.Inputs
 	*in = Inputs{
 		Capacity: finiteCapacity(h.Capacity), Usable: finiteCapacity(h.usableCapacity()),
-		VMs: len(h.VMs), Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
+		Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
 		Missing: h.missingData(), MinGain: r.leastGain(CauseContention), Risk: CoreSeconds(r.total.Total), MemoryShare: r.use.MemoryShare(),
 		Payback:     r.host.Payback,
 		Assumed:     lists.First(h.listAssumed(), p.MaxConsidered),
 		CrowdedCPUs: lists.First(h.listCrowdedCPUs(p), p.MaxConsidered),
 		BrokenRules: lists.First(r.listBrokenRules(), p.MaxConsidered),
 	}
+	in.VMs, in.Containers = h.CountGuests()
 	for i := range h.VMs {
 		in.NowDemand += Cores(finiteOrZero(float64(h.VMs[i].NowCPU)))
 		in.NonCPULoss = max(in.NonCPULoss, finiteOrZero(h.VMs[i].NonCPULoss))

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Assessment is the part of a ClusterReport that is computed from the history of all hosts together.
 type Assessment struct {
@@ -28,9 +32,32 @@ type Assessment struct {
 	RunningVMs int           `json:"running_vms"`
 	Oversized  []OversizedVM `json:"oversized"`
 	Growing    []GrowingVM   `json:"growing"`
+	// Containers has the containers, which Waited, Slowed and Growing leave out.
+	Containers *ContainerFindings `json:"containers,omitempty"`
 	// Trend is null with less than a week of history, or if a host is missing.
 	Trend   *MemoryTrend `json:"trend"`
 	Missing []SilentHost `json:"missing"`
+}
+
+// ContainerFindings has the lists of an Assessment for containers.
+type ContainerFindings struct {
+	Waited  []Consumer  `json:"waited,omitempty"`
+	Slowed  []Consumer  `json:"slowed,omitempty"`
+	Growing []GrowingVM `json:"growing,omitempty"`
+}
+
+// ListGuests returns Waited, Slowed and Growing together with the containers, each in its order.
+func (a *Assessment) ListGuests() (waited, slowed []Consumer, growing []GrowingVM) {
+	if a.Containers == nil {
+		return a.Waited, a.Slowed, a.Growing
+	}
+	waited = slices.Concat(a.Waited, a.Containers.Waited)
+	slowed = slices.Concat(a.Slowed, a.Containers.Slowed)
+	growing = slices.Concat(a.Growing, a.Containers.Growing)
+	slices.SortStableFunc(waited, func(a, b Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
+	slices.SortStableFunc(slowed, func(a, b Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
+	slices.SortStableFunc(growing, func(a, b GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
+	return waited, slowed, growing
 }
 
 // AdviceState says what has become of advice.

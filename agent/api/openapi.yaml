@@ -1806,6 +1806,10 @@ components:
           items:
             $ref: '#/components/schemas/GrowingVM'
           type: array
+        containers:
+          allOf:
+          - $ref: '#/components/schemas/ContainerFindings'
+          description: containers has the containers, which waited, slowed and growing leave out.
         trend:
           allOf:
           - $ref: '#/components/schemas/MemoryTrend'
@@ -2192,6 +2196,22 @@ components:
       - to
       - vms
       - missing
+      type: object
+    ContainerFindings:
+      description: ContainerFindings has the lists of an Assessment for containers.
+      properties:
+        waited:
+          items:
+            $ref: '#/components/schemas/Consumer'
+          type: array
+        slowed:
+          items:
+            $ref: '#/components/schemas/Consumer'
+          type: array
+        growing:
+          items:
+            $ref: '#/components/schemas/GrowingVM'
+          type: array
       type: object
     Contention:
       description: 'Contention is foreseen: from At on, the VMs'' demand exceeds what the host has of Resource with Probability.'

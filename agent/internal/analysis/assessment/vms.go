@@ -122,25 +122,52 @@ func ListConsumers(vms []*VM) []api.Consumer {
 	return consumers
 }
 
-// AssessVMs adds the VMs that waited, are oversized or grow.
-func AssessVMs(a *api.Assessment, vms []*VM, now time.Time) {
-	a.Waited = slices.DeleteFunc(ListConsumers(vms), func(c api.Consumer) bool { return c.WorstAt == nil })
-	slices.SortStableFunc(a.Waited, func(a, b api.Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
-	a.Slowed = slices.DeleteFunc(ListConsumers(vms), func(c api.Consumer) bool { return c.Loss == nil || c.Loss.Total < minLoss })
-	slices.SortStableFunc(a.Slowed, func(a, b api.Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
-	a.SlowStorages = listSlowStorages(vms)
-	a.Oversized, a.Growing = []api.OversizedVM{}, []api.GrowingVM{}
-	for _, vm := range vms {
-		if !vm.IsRunning {
+// AssessVMs adds the guests that waited, are oversized or grow.
+func AssessVMs(a *api.Assessment, guests []*VM, now time.Time) {
+	a.SlowStorages = listSlowStorages(guests)
+	vms := slices.DeleteFunc(slices.Clone(guests), func(guest *VM) bool { return guest.IsContainer })
+	a.Waited = listWaited(vms)
+	a.Slowed = listSlowed(vms)
+	a.Growing = listGrowing(vms, now)
+	assessSizes(a, vms) // lower limits of a container would free nothing
+	containers := slices.DeleteFunc(slices.Clone(guests), func(guest *VM) bool { return !guest.IsContainer })
+	if len(containers) > 0 {
+		a.Containers = &api.ContainerFindings{Waited: listWaited(containers), Slowed: listSlowed(containers), Growing: listGrowing(containers, now)}
+	}
+}
+
+func listWaited(guests []*VM) []api.Consumer {
+	waited := slices.DeleteFunc(ListConsumers(guests), func(c api.Consumer) bool { return c.WorstAt == nil })
+	slices.SortStableFunc(waited, func(a, b api.Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
+	return waited
+}
+
+func listSlowed(guests []*VM) []api.Consumer {
+	slowed := slices.DeleteFunc(ListConsumers(guests), func(c api.Consumer) bool { return c.Loss == nil || c.Loss.Total < minLoss })
+	slices.SortStableFunc(slowed, func(a, b api.Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
+	return slowed
+}
+
+func listGrowing(guests []*VM, now time.Time) []api.GrowingVM {
+	growing := []api.GrowingVM{}
+	for _, guest := range guests {
+		if !guest.IsRunning {
 			continue
 		}
-		growth := fitTrend(vm.dailyMemory)
-		size := vm.LatestSize()
+		growth := fitTrend(guest.dailyMemory)
+		size := guest.LatestSize()
 		if fullAt := growth.findCrossing(now, growth.latest, size.MemoryMiB); fullAt != nil {
-			a.Growing = append(a.Growing,
-				api.GrowingVM{VM: vm.ID, Name: vm.Name, MemoryMiB: size.MemoryMiB, MiBPerDay: growth.perDay, FullAt: *fullAt})
+			growing = append(growing, api.GrowingVM{VM: guest.ID, Name: guest.Name, MemoryMiB: size.MemoryMiB, MiBPerDay: growth.perDay, FullAt: *fullAt})
 		}
-		if vm.IsContainer { // lower limits would free nothing
+	}
+	slices.SortStableFunc(growing, func(a, b api.GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
+	return growing
+}
+
+func assessSizes(a *api.Assessment, vms []*VM) {
+	a.Oversized = []api.OversizedVM{}
+	for _, vm := range vms {
+		if !vm.IsRunning {
 			continue
 		}
 		a.RunningVMs++
@@ -148,11 +175,10 @@ func AssessVMs(a *api.Assessment, vms []*VM, now time.Time) {
 			continue
 		}
 		a.SizedVMs++
-		if o := vm.suggestSize(growth); o.SuggestedVCPUs < o.VCPUs || o.SuggestedMiB < o.MemoryMiB {
+		if o := vm.suggestSize(fitTrend(vm.dailyMemory)); o.SuggestedVCPUs < o.VCPUs || o.SuggestedMiB < o.MemoryMiB {
 			a.Oversized = append(a.Oversized, o)
 		}
 	}
-	slices.SortStableFunc(a.Growing, func(a, b api.GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
 	slices.SortStableFunc(a.Oversized, func(a, b api.OversizedVM) int {
 		return cmp.Or(cmp.Compare(b.MemoryMiB-b.SuggestedMiB, a.MemoryMiB-a.SuggestedMiB),
 			cmp.Compare(b.VCPUs-b.SuggestedVCPUs, a.VCPUs-a.SuggestedVCPUs))

@@ -96,7 +96,7 @@ func describeContention(d *planner.Decision) string {
 
 func describeLoad(d *planner.Decision) string {
 	host, in := nameHost(d), &d.Inputs
-	if in.VMs == 0 {
+	if in.VMs+in.Containers == 0 {
 		return host + " runs no VMs"
 	}
 	load := fmt.Sprintf("%s has %s of its memory allocated and %s of its CPU in use",

@@ -65,9 +65,11 @@ func NewReportWithRunway(r *api.ClusterReport, runway *api.Runway, rows int) Rep
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
 	out.addBenefit(a, sums, r.At)
 	out.Benefit = slices.Clone(out.Findings)
-	if len(a.Slowed) > 0 {
-		worst := &a.Slowed[0]
-		out.addFinding("%s lost time to contention, %s most (%s).", display.Count(len(a.Slowed), "VM"), worst.Name, display.Loss(worst.Loss))
+	waited, slowed, growing := a.ListGuests()
+	if len(slowed) > 0 {
+		worst := &slowed[0]
+		count := display.Guests(len(a.Slowed), len(slowed)-len(a.Slowed))
+		out.addFinding("%s lost time to contention, %s most (%s).", count, worst.Name, display.Loss(worst.Loss))
 	}
 	out.addSlowStorages(a.SlowStorages)
 	out.Risks = slices.Clone(out.Findings[len(out.Benefit):])
@@ -86,8 +88,8 @@ func NewReportWithRunway(r *api.ClusterReport, runway *api.Runway, rows int) Rep
 	out.Limits = append(out.Limits, DescribeMissing(a.Missing)...)
 	out.addLimit("Time lost to memory and network is an estimate.")
 	out.Tables = append([]Table{tabulateHosts(r.Hosts, a)}, planTables...)
-	for _, t := range []Table{tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(a.Slowed), tabulateWaits(a.Waited),
-		tabulateOversized(a.Oversized), tabulateGrowing(a.Growing)} {
+	for _, t := range []Table{tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited),
+		tabulateOversized(a.Oversized), tabulateGrowing(growing)} {
 		if t.limitRows(rows); len(t.Rows) > 0 {
 			out.Tables = append(out.Tables, t)
 		}

@@ -49,7 +49,7 @@ func tabulateSlowed(list []api.Consumer) Table {
 	t := Table{Title: "VMs that lost most time to contention", Head: []string{"VM", "Lost time", "CPU", "Memory", "Disk", "Network"},
 		Note: "`headroom history VM` shows when."}
 	for _, c := range list {
-		cells := []string{c.Name}
+		cells := []string{display.GuestName(c.Name, c.IsContainer)}
 		for _, share := range ListLossShares(c.Loss) {
 			cells = append(cells, display.IfKnown(share, display.LossShare))
 		}
@@ -63,7 +63,7 @@ func tabulateWaits(list []api.Consumer) Table {
 		Note: "`headroom explain VM --at TIME` names the cause."}
 	for _, c := range list {
 		if c.WorstAt != nil {
-			cells := []string{c.Name, describeWait(&c), display.Percent(c.WorstWaitShare), display.Minute(*c.WorstAt)}
+			cells := []string{display.GuestName(c.Name, c.IsContainer), describeWait(&c), display.Percent(c.WorstWaitShare), display.Minute(*c.WorstAt)}
 			t.Rows = append(t.Rows, Row{Cells: cells, VM: c.ID, At: *c.WorstAt})
 		}
 	}
