@@ -26,9 +26,10 @@ const (
 	slowSet       siteSet = "slow"
 	disksSet      siteSet = "disks"
 	overloadedSet siteSet = "overloaded"
+	denseSet      siteSet = "dense"
 )
 
-var siteSets = []siteSet{recurringSet, mixedSet, fastSet, slowSet, disksSet, overloadedSet}
+var siteSets = []siteSet{recurringSet, mixedSet, fastSet, slowSet, disksSet, overloadedSet, denseSet}
 
 // timings is how often each site is played. Each timing has its own first placement, order of hosts and random numbers.
 const timings = 4
@@ -59,6 +60,7 @@ func listSiteGroups() (groups []siteGroup) {
 		"tuning-1", "tuning-2", "tuning-3", "tuning-4", "small-1", "small-2",
 		"held-out-2", "held-out-3", "held-out-4", "held-out-5", "held-out-6", "held-out-7")
 	add([]groupMember{{overloadedSet, workload.FastLinks}, {overloadedSet, workload.SlowLinks}}, "overloaded")
+	add([]groupMember{{denseSet, workload.FastLinks}}, "dense-1", "dense-2")
 	return groups
 }
 

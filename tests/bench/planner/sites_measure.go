@@ -161,6 +161,9 @@ func (o *options) measureSite(s *workload.Site, known harness.Knowledge) (*siteR
 			return nil, err
 		}
 		r.current.Timings = append(r.current.Timings, playPlanner(placed, known, timing, 0))
+		if o.record != "" { // a reference has neither ablations nor yardsticks
+			continue
+		}
 		for i := 0; i < len(ablations) && timing < ablationTimings && !o.skipsAblations; i++ {
 			r.without[i] = append(r.without[i], playPlanner(placed, known, timing, ablations[i].parts))
 		}

@@ -62,7 +62,11 @@ func TestEachSiteHasAReferenceAndHalfAreHeldOut(t *testing.T) {
 		}
 	}
 	for _, set := range siteSets {
-		if set != overloadedSet && (all[set] < 10 || 2*heldOut[set] != all[set]) {
+		least := 10
+		if set == denseSet {
+			least = 2
+		}
+		if set != overloadedSet && (all[set] < least || 2*heldOut[set] != all[set]) {
 			t.Errorf("set %s has %d sites, of which %d are held out", set, all[set], heldOut[set])
 		}
 	}
