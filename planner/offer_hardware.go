@@ -76,6 +76,9 @@ type Placement struct {
 // memory of a node is free unless it is bound to VMs. Where the kernel puts the memory
 // of other VMs is not known.
 func (h *Host) numaRefusals(need *Need) []Refusal {
+	if len(need.Placement.CPUs)+len(need.Placement.Bindings) == 0 {
+		return nil
+	}
 	var out refusalList
 	cpus, nodes := need.Placement.CPUs, []int(nil)
 	for _, b := range need.Placement.Bindings {

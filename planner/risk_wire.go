@@ -48,26 +48,33 @@ type flowWire struct {
 const maxSentChannels = 12
 
 // MarshalJSON writes the profile in a compact form.
-func (p *Profile) MarshalJSON() ([]byte, error) {
+func (p *Profile) MarshalJSON() ([]byte, error) { return json.Marshal(p.toWire()) }
+
+func (p *Profile) toWire() profileWire {
 	out := profileWire{At: p.at, Payback: p.payback}
 	for r := range p.demand {
 		s := &p.demand[r]
 		out.Series[r] = seriesWire{encodeValues(s), encodeFlows(s.Flows)}
 	}
-	return json.Marshal(out)
+	return out
 }
 
 func encodeValues(s *risk.Series) (w valuesWire) {
 	if len(s.Ahead) == 0 {
 		return w
 	}
-	values := slices.Concat(s.Ahead, s.History)
-	w.Highest = max(slices.Max(values), 1e-6)
-	w.BurstVariance = s.BurstVariance
-	for _, v := range values {
-		w.Values = binary.BigEndian.AppendUint16(w.Values, uint16(max(0, v)/w.Highest*math.MaxUint16+0.5))
+	highest := max(risk.FindHighest(s.Ahead), risk.FindHighest(s.History), 1e-6)
+	encoded := make([]byte, 2*(len(s.Ahead)+len(s.History)))
+	rest := encoded
+	for _, values := range [][]float32{s.Ahead, s.History} {
+		for i, v := range values {
+			if v > 0 {
+				binary.BigEndian.PutUint16(rest[2*i:], uint16(v/highest*math.MaxUint16+0.5))
+			}
+		}
+		rest = rest[2*len(values):]
 	}
-	return w
+	return valuesWire{Highest: highest, Values: encoded, BurstVariance: s.BurstVariance}
 }
 
 func encodeFlows(flows []risk.Flow) []flowWire {
@@ -92,6 +99,10 @@ func (p *Profile) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return fmt.Errorf("profile: %w", err)
 	}
+	return p.setFromWire(&in)
+}
+
+func (p *Profile) setFromWire(in *profileWire) error {
 	*p = Profile{at: in.At, payback: min(risk.MaxPayback, max(0, in.Payback))}
 	for r := range risk.Resources {
 		var isValid bool

@@ -2,7 +2,6 @@ package room
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -94,9 +93,13 @@ type host struct {
 	scale     float64       // the cluster's cores for one of its own
 	load      risk.Host
 	peak      float64             // peakShare of load
+	peaks     risk.Limits         // the same for each resource
+	deferred  *deferredLoad       // nil: load is complete
+	hash      uint64              // of its ID
 	free      map[int]planner.MiB // see Sheet.listUnallocated
 	residents []*planner.Need     // its VMs, its slots, and the VMs that it expects
 	added     []*planner.Need     // those of residents that the question has put there
+	ruled     []*planner.Need     // those of residents that have rules about other VMs
 	weights   risk.Reweighing     // for the times of its reservations
 }
 
@@ -107,7 +110,8 @@ func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
 	h.scale = h.rules.CoresPerCore(coreSpeed)
 	h.load = s.newLoad(h.demandOf(s.Demand))
 	h.load.Limits[risk.CPU] *= h.scale
-	h.peak = peakShare(&h.load)
+	h.hash = hashID(s.ID)
+	h.updatePeaks()
 	for i := range s.VMs {
 		n := &s.VMs[i].Need
 		h.residents = append(h.residents, n)
@@ -125,7 +129,34 @@ func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
 	for i := range s.Expected {
 		h.residents = append(h.residents, &s.Expected[i].Need)
 	}
+	h.ruled = appendRuled(nil, h.residents)
 	return h
+}
+
+func (h *host) updatePeaks() {
+	h.peaks = listPeakShares(&h.load)
+	h.peak = slices.Max(h.peaks[:])
+}
+
+func hasVMRules(n *planner.Need) bool {
+	return len(n.Affinity)+len(n.AntiAffinity)+len(n.PreferNear)+len(n.PreferApart) > 0
+}
+
+func appendRuled(ruled, needs []*planner.Need) []*planner.Need {
+	for _, n := range needs {
+		if hasVMRules(n) {
+			ruled = append(ruled, n)
+		}
+	}
+	return ruled
+}
+
+// listRelated returns the residents that may have a rule in common with some VMs.
+func (h *host) listRelated(needs ...*planner.Need) []*planner.Need {
+	if slices.ContainsFunc(needs, hasVMRules) {
+		return h.residents
+	}
+	return h.ruled
 }
 
 // demandOf returns a profile of this host in the cluster's cores. The result may share its slices.
@@ -150,16 +181,10 @@ func (h *host) withIsolatedCores(needs []*planner.Need) *host {
 
 // withVMs returns the host with more VMs, which have a demand together.
 func (h *host) withVMs(d *risk.Demand, needs ...*planner.Need) *host {
-	out := *h.withIsolatedCores(needs)
+	out := h.withResidents(needs)
 	out.load = out.load.With(d)
-	out.free, out.residents = map[int]planner.MiB{}, slices.Concat(h.residents, needs)
-	out.added = slices.Concat(h.added, needs)
-	out.peak = peakShare(&out.load)
-	maps.Copy(out.free, h.free)
-	for _, n := range needs {
-		out.free[n.HugePageKiB] -= n.Memory
-	}
-	return &out
+	out.updatePeaks()
+	return out
 }
 
 // whyUnfit says which hard rule keeps a VM from this host, whichever other VMs run there; empty: none does.
@@ -175,7 +200,7 @@ func (h *host) whyUnfit(n *planner.Need, p *planner.Policy) string {
 
 // findAntiAffineVM says which VM here must not share a host with another one; empty: none.
 func (h *host) findAntiAffineVM(n *planner.Need) string {
-	for _, other := range h.residents {
+	for _, other := range h.listRelated(n) {
 		if len(n.AntiAffinity)+len(other.AntiAffinity) > 0 && !isSameVM(n, other) && n.Excludes(other) {
 			return "must not share a host with " + other.Name
 		}
@@ -185,7 +210,7 @@ func (h *host) findAntiAffineVM(n *planner.Need) string {
 
 // findCompanion returns the name of a VM here with which another one must stay; empty: there is none.
 func (h *host) findCompanion(n *planner.Need) string {
-	for _, other := range h.residents {
+	for _, other := range h.listRelated(n) {
 		if len(n.Affinity)+len(other.Affinity) > 0 && n.StaysWith(other) {
 			return other.Name
 		}
@@ -222,7 +247,7 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 	for _, n := range needs {
 		o.preferences += n.PreferenceForHost(h.rules)
 		o.lacksCPUs = o.lacksCPUs || h.CPUs > 0 && n.VCPUs > h.CPUs && n.Method != planner.MethodRestart
-		for _, other := range h.residents {
+		for _, other := range h.listRelated(n) {
 			if len(n.PreferNear)+len(n.PreferApart)+len(other.PreferNear)+len(other.PreferApart) > 0 {
 				o.preferences += n.PreferenceFor(other)
 			}

@@ -307,6 +307,9 @@ func FuzzReport(f *testing.F) {
 		{`"profile"`, `"other"`}, {`"demand"`, `"other"`}, {`"profile":{`, `"profile":{},"other":{`}, {`"memory_mib":32768`, `"memory_mib":0`}} {
 		f.Add(strings.Replace(string(page), change[0], change[1], 1))
 	}
+	binaryPage, _ := newRoutedReport(1).EncodePage(Query{Profiles: true, AcceptsBinary: true})
+	f.Add(string(binaryPage))
+	f.Add(string(binaryPage[:len(binaryPage)-1]))
 	f.Fuzz(func(t *testing.T, text string) {
 		s, err := ReadSheet(Query{Profiles: true}, func(Query) ([]byte, error) { return []byte(text), nil })
 		if err != nil {

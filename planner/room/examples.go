@@ -2,7 +2,6 @@ package room
 
 import (
 	"cmp"
-	"hash/fnv"
 	"math"
 	"slices"
 
@@ -49,9 +48,7 @@ func (c *Cluster) CollectExamples() (out Examples) {
 }
 
 func (h *host) newExample(vm *VM) example {
-	hash := fnv.New64a()
-	hash.Write([]byte(vm.Need.VM))
-	return example{demand: h.demandOf(vm.Need.Profile), vcpus: vm.Need.VCPUs, days: vm.Days, order: hash.Sum64() * 0x9e3779b97f4a7c15}
+	return example{demand: h.demandOf(vm.Need.Profile), vcpus: vm.Need.VCPUs, days: vm.Days, order: hashID(vm.Need.VM) * 0x9e3779b97f4a7c15}
 }
 
 // FindVM returns a VM by its name or ID, with itself as the only example. Its host must have told

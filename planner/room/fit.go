@@ -58,7 +58,7 @@ func (p *packing) explainHost(u *unit, h *host) string {
 	if u.fill == 0 {
 		return fmt.Sprintf("would be short of %s for more than %.0f %% of the time", r, 100*shortShare)
 	}
-	return fmt.Sprintf("would have a %s load of %.0f %%; the limit is %.0f %%", r, 100*loadWith(&h.load, &u.demand, &b), 100*u.fill)
+	return fmt.Sprintf("would have a %s load of %.0f %%; the limit is %.0f %%", r, 100*loadWith(&h.withSummedLoad().load, &u.demand, &b), 100*u.fill)
 }
 
 // explainChange says why a unit goes to another host than in an earlier plan; empty: it does not.
@@ -141,15 +141,13 @@ const plannedSlack = 0.05
 // findOverload returns a limit that a host would exceed with a unit. Traffic never blocks an operator's drain: it
 // only counts in the cost of a host.
 func (p *packing) findOverload(u *unit, h *host) (none risk.Bound, isFull bool) {
-	h = h.withIsolatedCores(u.needs)
-	switch {
-	case u.from == nil: // a new VM starts on the best host, even if that is short of something
+	if u.from == nil { // a new VM starts on the best host, even if that is short of something
 		return none, false
-	case p.hasAmpleCapacity(u, h):
-		return none, false
-	case u.fill == 0:
-		return findShortage(&h.load, &u.demand)
 	}
+	if u.fill == 0 {
+		return h.findWeeklyOverload(u)
+	}
+	h = h.withSummedLoad().withIsolatedCores(u.needs)
 	most := u.fill
 	if h.ID == u.planned {
 		most += plannedSlack
@@ -158,6 +156,23 @@ func (p *packing) findOverload(u *unit, h *host) (none risk.Bound, isFull bool) 
 		b = b.Proven()
 		mayRefuse := b.Resource == risk.CPU || b.Resource.IsTraffic() && u.isOptional
 		if mayRefuse && soonLoad(&u.demand, &b) > 0 && loadWith(&h.load, &u.demand, &b) > most {
+			return b, !p.hasAmpleCapacity(u, h)
+		}
+	}
+	return none, false
+}
+
+// findWeeklyOverload is findShortage for a unit. It reads only the weeks whose peaks leave a doubt.
+func (h *host) findWeeklyOverload(u *unit) (none risk.Bound, isFull bool) {
+	for b := range h.withIsolatedCores(u.needs).load.Bounds() {
+		switch b = b.Proven(); {
+		case h.fitsAtPeak(u, &b):
+		case b.Resource == risk.CPU:
+			isFull = exceedsLimit(h.sumCPU(), &u.demand[risk.CPU], b.Limit)
+		default:
+			isFull = exceedsBound(&h.withSummedLoad().load, &u.demand, &b)
+		}
+		if isFull {
 			return b, true
 		}
 	}

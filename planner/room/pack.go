@@ -99,33 +99,69 @@ func (p *packing) packInOrder(units []*unit, compare func(a, b option) int) *pac
 	out := p.cloneEmpty()
 	out.units = units
 	for _, u := range units {
-		if options := out.weighTakers(u); len(options) > 0 {
-			out.placeUnit(u, slices.MinFunc(options, compare).host)
+		switch h := out.chooseHost(u, compare); {
+		case h == nil:
+		case out.changed[h.Sheet] == nil:
+			out.placeUnit(u, h)
+		default: // this loop has made that host, so nothing else refers to its load
+			after := h.withResidents(u.needs)
+			after.load.AddDemand(u.demand, 1)
+			after.updatePeaks()
+			out.replaceHost(u, h, after)
 		}
 	}
 	return out
 }
 
-// weighTakers returns the hosts among which a unit chooses.
-func (p *packing) weighTakers(u *unit) (options []option) {
-	if h := p.findWanted(u); h != nil {
-		return []option{{host: h}}
+// chooseHost returns the best host that takes a unit, and of equal ones the first; nil: none does. Risk only makes a
+// host worse, so a host is neither checked nor weighed if it loses even without any.
+func (p *packing) chooseHost(u *unit, compare func(a, b option) int) *host {
+	if h := p.findWanted(u); h != nil || u.stays != "" {
+		return h
 	}
-	most := smallCluster
-	if len(p.hosts) > smallCluster {
-		most = weighedForMigration
+	hosts := p.hosts
+	if len(hosts) > smallCluster {
+		hosts = p.listTakers(u, weighedForMigration)
 	}
-	for _, h := range p.listTakers(u, most) {
-		added := 0.0
-		if !p.hasAmpleCapacity(u, h) {
-			added = p.weighArrival(h.withIsolatedCores(u.needs), &u.demand)
+	var best option
+	beatsBest := func(o option) bool { return best.host == nil || compare(o, best) < 0 }
+	for _, h := range hosts {
+		if !h.hasMemoryFor(u.needs...) {
+			continue
 		}
-		o := p.addCosts(h, u.needs, added, &u.demand)
-		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findAntiAffineVM(n, u.from, h) != "" })
-		o.losesBackup = u.describeBackupLoss(h) != ""
-		options = append(options, o)
+		o := p.newOption(u, h, 0)
+		if !beatsBest(o) || p.checkHost(u, h) != "" {
+			continue
+		}
+		if !p.hasAmpleCapacity(u, h) {
+			o = p.newOption(u, h, p.weighUnit(u, h))
+		}
+		if beatsBest(o) {
+			best = o
+		}
 	}
-	return options
+	return best.host
+}
+
+// weighUnit is weighArrival without the resources whose peaks are too low for any risk.
+func (p *packing) weighUnit(u *unit, h *host) float64 {
+	h = h.withIsolatedCores(u.needs)
+	safe := h.load.SafeShare(&u.demand)
+	var risky risk.Demand
+	for b := range h.load.Bounds() {
+		if h.addPeaks(u, &b) > safe {
+			risky[b.Resource] = u.demand[b.Resource]
+		}
+	}
+	return p.weighArrival(h, &risky)
+}
+
+// newOption returns a host as the destination of a unit that adds some risk there.
+func (p *packing) newOption(u *unit, h *host, added float64) option {
+	o := p.addCosts(h, u.needs, added, &u.demand)
+	o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findAntiAffineVM(n, u.from, h) != "" })
+	o.losesBackup = u.describeBackupLoss(h) != ""
+	return o
 }
 
 // findWanted returns the host of a unit's earlier plan, or else its home, if that takes it.
@@ -149,7 +185,12 @@ func compareTightness(a, b option) int {
 
 // placeUnit puts a unit on a host.
 func (p *packing) placeUnit(u *unit, h *host) {
-	after, i := h.withVMs(&u.demand, u.needs...), slices.Index(p.hosts, h)
+	p.replaceHost(u, h, h.withVMs(&u.demand, u.needs...))
+}
+
+// replaceHost is placeUnit with the host as it is afterwards.
+func (p *packing) replaceHost(u *unit, h, after *host) {
+	i := slices.Index(p.hosts, h)
 	for ; i+1 < len(p.hosts) && compareHosts(p.hosts[i+1], after) < 0; i++ {
 		p.hosts[i] = p.hosts[i+1]
 	}

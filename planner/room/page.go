@@ -2,6 +2,7 @@ package room
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -44,7 +45,16 @@ type Query struct {
 	OfLeaving bool `json:"of_leaving,omitempty"`
 	// After continues with the VMs after this one; empty: it is the first page.
 	After planner.VMID `json:"after,omitempty"`
+	// AcceptsBinary lets the VMs' profiles follow the JSON, after profilesMark. Agents of earlier releases ignore it.
+	AcceptsBinary bool `json:"accepts_binary,omitempty"`
 }
+
+// profilesMark occurs in no JSON. It is followed, for each VM of the page, by the length of its binary profile in
+// lengthBytes, big-endian, and by that profile. The length is 0 if it has none.
+const (
+	profilesMark = "\x00"
+	lengthBytes  = 4
+)
 
 // page is a part of a Sheet. Only the first has more than VMs.
 type page struct {
@@ -69,24 +79,70 @@ func (s *Sheet) EncodePage(q Query) ([]byte, error) {
 	if len(rest) > maxPageBytes-profileBytes && len(s.Uplinks) > 0 {
 		return s.withoutUplinks().EncodePage(q)
 	}
-	var vms [][]byte
+	var vms, profiles [][]byte
+	var profile []byte
+	if q.AcceptsBinary {
+		profiles = [][]byte{[]byte(profilesMark)}
+	}
 	for i, size := 0, len(rest); err == nil && i < len(s.VMs); i++ {
 		if s.VMs[i].Need.VM <= q.After {
 			continue
 		}
 		var text []byte
-		text, err = json.Marshal(s.trimVM(s.VMs[i], q))
-		if size += len(text) + 1; err == nil && size > maxPageBytes && len(vms) > 0 {
+		text, profile, err = encodeVM(s.trimVM(s.VMs[i], q), q, profile)
+		if size += len(text) + 1 + len(profile); err == nil && size > maxPageBytes && len(vms) > 0 {
 			head.HasMore = true
 			rest, err = json.Marshal(head)
 			break
 		}
 		vms = append(vms, text)
+		profiles = append(profiles, bytes.Clone(profile))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("encode this host's capacity report: %w", err)
 	}
-	return slices.Concat([]byte(`{"vms":[`), bytes.Join(vms, []byte(",")), []byte("],"), rest[len("{"):]), nil
+	parts := [][]byte{[]byte(`{"vms":[`), bytes.Join(vms, []byte(",")), []byte("],"), rest[len("{"):]}
+	return bytes.Join(append(parts, profiles...), nil), nil
+}
+
+// encodeVM returns the JSON of a VM, and its part of the binary profiles, for which it overwrites a buffer.
+func encodeVM(vm VM, q Query, buffer []byte) (text, profile []byte, err error) {
+	if q.AcceptsBinary {
+		profile = binary.BigEndian.AppendUint32(buffer[:0], 0)
+	}
+	if q.AcceptsBinary && vm.Need.Profile != nil {
+		if profile, err = vm.Need.Profile.AppendBinary(profile); err != nil {
+			return nil, nil, err
+		}
+		binary.BigEndian.PutUint32(profile, uint32(len(profile)-lengthBytes))
+		vm.Need.Profile = nil
+	}
+	text, err = json.Marshal(vm)
+	return text, profile, err
+}
+
+// decodePage reads a result of EncodePage.
+func decodePage(data []byte) (*page, error) {
+	text, profiles, isBinary := bytes.Cut(data, []byte(profilesMark))
+	var out page
+	if err := json.Unmarshal(text, &out); err != nil {
+		return nil, err
+	}
+	for i := 0; isBinary && i < len(out.VMs); i++ {
+		if len(profiles) < lengthBytes || binary.BigEndian.Uint32(profiles) > uint32(len(profiles)-lengthBytes) {
+			return nil, errors.New("a profile is cut off")
+		}
+		profile := profiles[lengthBytes:][:binary.BigEndian.Uint32(profiles)]
+		profiles = profiles[lengthBytes+len(profile):]
+		if len(profile) == 0 {
+			continue
+		}
+		out.VMs[i].Need.Profile = &planner.Profile{}
+		if err := out.VMs[i].Need.Profile.UnmarshalBinary(profile); err != nil {
+			return nil, err
+		}
+	}
+	return &out, nil
 }
 
 // withoutUplinks returns a shorter report, for a host whose holds fill most of its first page.
@@ -133,8 +189,8 @@ func ReadSheet(q Query, ask func(Query) ([]byte, error)) (*Sheet, error) {
 		if err != nil {
 			return nil, err
 		}
-		var next page
-		if err := json.Unmarshal(text, &next); err != nil {
+		next, err := decodePage(text)
+		if err != nil {
 			return nil, fmt.Errorf("its answer is malformed: %w", err)
 		}
 		if s == nil {

@@ -118,8 +118,9 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 // findCompanion returns a VM on one of the hosts that a unit must stay with; nil: there is none.
 func (p *packing) findCompanion(u *unit) *planner.Need {
 	for _, h := range slices.Concat(p.hosts, p.closed) {
-		if i := slices.IndexFunc(h.residents, u.staysWith); i >= 0 {
-			return h.residents[i]
+		related := h.listRelated(u.needs...)
+		if i := slices.IndexFunc(related, u.staysWith); i >= 0 {
+			return related[i]
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (c *Cluster) Apply(s Scenario) Changed {
 			units = append(units, c.listLostUnits(h)...)
 			continue
 		}
-		if s.CPUGrowth > 0 {
+		if s.CPUGrowth > 0 && h.lacksCores() {
 			var excess []*unit
 			h, excess = c.shedExcess(h)
 			units = append(units, excess...)
@@ -171,7 +171,7 @@ func (h *host) withCPUGrowth(c *Cluster, share float64, models modelsOf) *host {
 		return h
 	}
 	report := *h.Sheet
-	report.Demand, report.VMs = c.scaleCPU(*h.Demand.Demand(), 1+share), nil
+	report.Demand, report.VMs = c.scaleCPU(*h.Demand.Demand(), 1+share), make([]VM, 0, len(h.VMs))
 	for i := range h.VMs {
 		report.VMs = append(report.VMs, c.growVM(&h.VMs[i], 1+share, models)...)
 	}
@@ -226,7 +226,7 @@ func (c *Cluster) shedExcess(h *host) (rest *host, shed []*unit) {
 }
 
 func (h *host) lacksCores() bool {
-	return usualPeakOf(&h.load.Demand[risk.CPU]) > h.load.Limits[risk.CPU]
+	return h.peaks[risk.CPU] > 1 && exceedsLimit(&risk.Series{}, &h.load.Demand[risk.CPU], h.load.Limits[risk.CPU])
 }
 
 // plannedLosses is of how many hosts, the largest and busiest, HasCapacity checks the failure.
@@ -238,9 +238,15 @@ func (c Changed) HasCapacity() bool {
 	if slices.ContainsFunc(c.Unplaced, func(m Move) bool { return !m.IsBound }) {
 		return false
 	}
-	a := c.newAnswers()
+	if c.policy.WaivesFailover {
+		return true
+	}
+	var cases []lossCase
 	for _, l := range lists.First(c.listHostLosses(), plannedLosses) {
-		if !c.policy.WaivesFailover && c.countUnplaced([]lossCase{{lost: l.lost}}, a)[0] > 0 {
+		cases = append(cases, lossCase{lost: l.lost})
+	}
+	for _, p := range c.proveEachLoss(cases, c.newAnswers()) {
+		if p.countUnplaced() > 0 {
 			return false
 		}
 	}

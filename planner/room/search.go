@@ -44,10 +44,17 @@ func (p *packing) searchPacking(units []*unit) *packing {
 	if !s.placeAll(placeable) {
 		return nil
 	}
+	return p.replayPacking(units, placeable, s.to)
+}
+
+// replayPacking returns a packing of some units with known destinations, which arrive there in an order.
+func (p *packing) replayPacking(units, order []*unit, to map[*unit]*Sheet) *packing {
 	out := p.cloneEmpty()
 	out.units = units
-	for _, u := range placeable {
-		out.placeUnit(u, out.hosts[slices.IndexFunc(out.hosts, func(h *host) bool { return h.Sheet == s.to[u] })])
+	for _, u := range order {
+		if i := slices.IndexFunc(out.hosts, func(h *host) bool { return h.Sheet == to[u] }); i >= 0 {
+			out.placeUnit(u, out.hosts[i])
+		}
 	}
 	return out
 }
@@ -69,7 +76,7 @@ func (s *search) placeAll(units []*unit) bool {
 		if s.steps--; s.steps < 0 {
 			return false
 		}
-		s.hosts[i], s.to[u] = before.withVMs(&u.demand, u.needs...), before.Sheet
+		s.hosts[i], s.to[u] = before.withDeferredUnit(u), before.Sheet
 		if s.placeAll(units[1:]) {
 			return true
 		}
@@ -81,13 +88,15 @@ func (s *search) placeAll(units []*unit) bool {
 // sortTakers returns the hosts for a unit in the order in which they are tried: that of its earlier plan, those
 // that back it up, and then the tightest.
 func (s *search) sortTakers(u *unit) []int {
-	return slices.SortedStableFunc(slices.Values(s.takers[u]), func(i, k int) int {
+	takers := slices.DeleteFunc(slices.Clone(s.takers[u]), func(i int) bool { return !s.hosts[i].hasMemoryFor(u.needs...) })
+	slices.SortStableFunc(takers, func(i, k int) int {
 		a, b := s.hosts[i], s.hosts[k]
 		return cmp.Or(compareTrueFirst(a.ID == u.planned, b.ID == u.planned),
 			compareTrueFirst(u.describeBackupLoss(a) == "", u.describeBackupLoss(b) == ""),
 			compareTrueFirst(a.Absence == nil, b.Absence == nil),
 			cmp.Compare(a.free[0], b.free[0]))
 	})
+	return takers
 }
 
 // hasMemoryFor says whether the ordinary memory that is free on all hosts could be enough for some units. What

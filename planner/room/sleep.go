@@ -275,6 +275,7 @@ func (c *Cluster) withMargin() *Cluster {
 		smaller := *h
 		for r := range smaller.load.Limits {
 			smaller.load.Limits[r] /= 1 + sleepMargin
+			smaller.peaks[r] *= 1 + sleepMargin
 		}
 		uplinks := slices.Clone(h.load.Channels[risk.Network])
 		for k := range uplinks {

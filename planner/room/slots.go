@@ -113,9 +113,9 @@ func (row *slotRow) countGoodDays(lacks *risk.Resource) (good int) {
 		if len(s.History) == 0 {
 			continue
 		}
-		ahead := highestOf(s.Ahead)
+		ahead := risk.FindHighest(s.Ahead)
 		for day := range shares {
-			share := float64(max(ahead, highestOf(s.History[day*daySteps:][:daySteps]))) / b.Limit
+			share := float64(max(ahead, risk.FindHighest(s.History[day*daySteps:][:daySteps]))) / b.Limit
 			if shares[day] = max(shares[day], share); share > risk.Begins {
 				*lacks = b.Resource
 			}

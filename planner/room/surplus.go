@@ -40,29 +40,64 @@ const (
 // FindSurplus says which hosts could be off. losses is the result of CheckLosses. It returns nil if a host
 // takes no VMs or is to be drained, and in a cluster of more than 64 hosts.
 func (c *Cluster) FindSurplus(losses *Losses) *Surplus {
+	found, _ := c.FindSurplusUntil(losses, func() bool { return false })
+	return found
+}
+
+// FindSurplusUntil is FindSurplus with a time limit. isLate must stay true once it is. Nothing is known then, because
+// the Comparer may have refused VMs only for lack of time.
+func (c *Cluster) FindSurplusUntil(losses *Losses, isLate func() bool) (_ *Surplus, hasTimedOut bool) {
 	if len(c.hosts) > smallCluster || len(c.closed) > 0 || len(c.listAway(0, horizon)) > 0 {
-		return nil
+		return nil, false
 	}
-	s := c.newFailoverCheck()
+	s := &surplusSearch{failoverCheck: *c.newFailoverCheck(), isLate: isLate}
 	s.isBound = map[planner.VMID]bool{}
 	for _, loss := range losses.Hosts {
 		for _, m := range loss.Moves {
 			s.isBound[m.VM] = m.IsBound
+			s.expectsRefusals = s.expectsRefusals || m.IsBound && !m.IsTied
 		}
 	}
 	var out Surplus
 	var off []planner.HostID
-	off, out.Limit = s.addHosts(c, nil)
+	off, out.Limit = s.addConfirmedHosts(c, nil)
 	out.Always = c.listNames(off)
 	out.Needed = c.explainNeeded(off)
 	if slices.Contains([]string{risk.CPU.String(), risk.Disk.String(), risk.Network.String()}, out.Limit) {
 		first := c.findCalmTime()
-		more, _ := s.addHosts(c.withDailyTime(first), off)
+		more, _ := s.addConfirmedHosts(c.withDailyTime(first), off)
 		if out.Daily = c.listNames(more[len(off):]); len(out.Daily) > 0 {
 			out.From, out.Lasts = c.now.Add(time.Duration(first)*risk.HistoryStep), calmSteps*risk.HistoryStep
 		}
 	}
-	return &out
+	if isLate() {
+		return nil, true
+	}
+	return &out, false
+}
+
+// surplusSearch is the work on one Surplus.
+type surplusSearch struct {
+	failoverCheck
+	isLate func() bool
+	// expectsRefusals is true if all other hosts refuse some VM. It needs no capacity after a failure.
+	expectsRefusals bool
+}
+
+// addConfirmedHosts is addHosts with few questions. It first assumes that no host refuses a VM, and only asks about the
+// result. If that does not hold, it searches again and asks at each step.
+func (s *surplusSearch) addConfirmedHosts(c *Cluster, off []planner.HostID) (_ []planner.HostID, limit string) {
+	if s.answers.compare == nil || s.expectsRefusals {
+		return s.addHosts(c, off)
+	}
+	assuming, confirming := *s, *s
+	assuming.answers = c.WithComparer(nil).newAnswers()
+	more, limit := assuming.addHosts(c, off)
+	if len(more) > len(off) && !s.isLate() && confirming.describeShortage(c, more) != "" {
+		return s.addHosts(c, off)
+	}
+	s.packings = assuming.packings
+	return more, limit
 }
 
 func (c *Cluster) listNames(ids []planner.HostID) (names []string) {
@@ -75,7 +110,7 @@ func (c *Cluster) listNames(ids []planner.HostID) (names []string) {
 }
 
 // addHosts returns the hosts that are off with those that could be too, and what keeps one more on.
-func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.HostID, limit string) {
+func (s *surplusSearch) addHosts(c *Cluster, off []planner.HostID) (_ []planner.HostID, limit string) {
 	candidates := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return slices.Contains(off, h.ID) || !h.canBeEmptied() })
 	slices.SortStableFunc(candidates, compareSizes)
 	for _, h := range candidates {
@@ -85,10 +120,13 @@ func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 		if c.whyNeeded(h, off) != "" {
 			continue
 		}
-		if s.packings > surplusPackings {
+		if s.packings > surplusPackings || s.isLate() {
 			return off, ""
 		}
 		more := append(slices.Clone(off), h.ID)
+		if limit != "" && s.lacksTotalMemory(c, more) {
+			continue
+		}
 		if lacks := s.describeShortage(c, more); lacks == "" {
 			off = more
 		} else {
@@ -99,6 +137,28 @@ func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 		limit = lacksHosts
 	}
 	return off, cmp.Or(limit, lacksRules)
+}
+
+// lacksTotalMemory reports whether even all free memory together is too little if some hosts are off and one more fails.
+func (s *surplusSearch) lacksTotalMemory(c *Cluster, off []planner.HostID) bool {
+	var left, largestLoss planner.MiB
+	for _, h := range c.hosts {
+		var displaced planner.MiB
+		for i := range h.VMs {
+			if n := &h.VMs[i].Need; n.HugePageKiB == 0 && n.Profile != nil && !s.isBound[n.VM] && !c.isExpected[n.VM] {
+				displaced += n.Memory
+			}
+		}
+		if slices.Contains(off, h.ID) {
+			left -= displaced
+			continue
+		}
+		free := max(0, h.free[0])
+		left += free
+		largestLoss = max(largestLoss, free+displaced)
+	}
+	const rounding = 1
+	return left+rounding < largestLoss
 }
 
 // whyNeeded says why a host must stay on while some others are off, apart from its capacity; empty: it need not.
@@ -182,7 +242,7 @@ func (c *Cluster) findCalmTime() (first int) {
 	copy(peaks[daySteps:], peaks[:daySteps])
 	first = int(c.now.Truncate(time.Hour).Add(time.Hour).Sub(c.now)/risk.HistoryStep) % hourSteps
 	for step := first; step < daySteps; step += hourSteps {
-		if highestOf(peaks[step:step+calmSteps]) < highestOf(peaks[first:first+calmSteps]) {
+		if risk.FindHighest(peaks[step:step+calmSteps]) < risk.FindHighest(peaks[first:first+calmSteps]) {
 			first = step
 		}
 	}

@@ -72,8 +72,15 @@ func (u *unit) staysWith(other *planner.Need) bool {
 	})
 }
 
+func (u *unit) hasAffinity() bool {
+	return slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return len(n.Affinity) > 0 })
+}
+
 // joinByAffinity returns the units with those joined that must stay together. It changes none of them.
 func joinByAffinity(units []*unit) (out []*unit) {
+	if !slices.ContainsFunc(units, (*unit).hasAffinity) {
+		return slices.Clone(units)
+	}
 	for _, u := range units {
 		out = slices.DeleteFunc(out, func(other *unit) bool {
 			if !slices.ContainsFunc(other.needs, u.staysWith) {

@@ -49,9 +49,13 @@ func constantSeries(v float64) risk.Series {
 // scaleSeries returns a copy that is multiplied, and cut at most.
 func scaleSeries(s risk.Series, by, most float64) risk.Series {
 	s = risk.Series{Ahead: slices.Clone(s.Ahead), History: slices.Clone(s.History), BurstVariance: s.BurstVariance * float32(by*by)}
+	factor, ceiling := float32(by), float32(most)
 	for _, values := range [][]float32{s.Ahead, s.History} {
 		for i, v := range values {
-			values[i] = min(v*float32(by), float32(most))
+			if v *= factor; v > ceiling { // min takes several times as long
+				v = ceiling
+			}
+			values[i] = v
 		}
 	}
 	return s
@@ -65,17 +69,9 @@ func sumDemands(parts ...*risk.Demand) (sum risk.Demand) {
 	return sum
 }
 
-// highestOf returns the highest value; 0 if there is none.
-func highestOf(values []float32) (top float32) {
-	for _, v := range values {
-		if v > top {
-			top = v
-		}
-	}
-	return top
+func peakOf(s *risk.Series) float64 {
+	return float64(max(risk.FindHighest(s.Ahead), risk.FindHighest(s.History)))
 }
-
-func peakOf(s *risk.Series) float64 { return float64(max(highestOf(s.Ahead), highestOf(s.History))) }
 
 // usualPeakOf returns the demand that is exceeded no more often than findShortage allows.
 func usualPeakOf(s *risk.Series) (peak float64) {
@@ -91,27 +87,40 @@ func usualPeakOf(s *risk.Series) (peak float64) {
 func countAllowed(scenarios []float32) int { return max(1, int(shortShare*float64(len(scenarios)))) }
 
 // peakShare returns the largest share of a limit that a host uses in any scenario.
-func peakShare(h *risk.Host) (share float64) {
+func peakShare(h *risk.Host) float64 {
+	shares := listPeakShares(h)
+	return slices.Max(shares[:])
+}
+
+// listPeakShares is peakShare for each resource.
+func listPeakShares(h *risk.Host) (shares risk.Limits) {
 	for b := range h.Bounds() {
-		share = max(share, peakOf(new(b.LoadOf(&h.Demand)))/b.Limit)
+		shares[b.Resource] = max(shares[b.Resource], peakOf(new(b.LoadOf(&h.Demand)))/b.Limit)
 	}
-	return share
+	return shares
 }
 
 // findShortage returns a limit that the host would exceed with more demand, for more than
 // shortShare of the next day or of the week. Both have whole weeks.
 func findShortage(h *risk.Host, more *risk.Demand) (_ risk.Bound, isShort bool) {
 	for b := range h.Bounds() {
-		b = b.Proven()
-		there, added, limit := b.LoadOf(&h.Demand), b.LoadOf(more), float32(b.Limit)
-		if b.Resource.IsTraffic() && peakOf(&added) <= slightTraffic*b.Limit {
-			continue
-		}
-		if exceedsOften(there.Ahead, added.Ahead, limit) || exceedsOften(there.History, added.History, limit) {
+		if b = b.Proven(); exceedsBound(h, more, &b) {
 			return b, true
 		}
 	}
 	return risk.Bound{}, false
+}
+
+func exceedsBound(h *risk.Host, more *risk.Demand, b *risk.Bound) bool {
+	added := b.LoadOf(more)
+	if b.Resource.IsTraffic() && peakOf(&added) <= slightTraffic*b.Limit {
+		return false
+	}
+	return exceedsLimit(new(b.LoadOf(&h.Demand)), &added, b.Limit)
+}
+
+func exceedsLimit(there, more *risk.Series, limit float64) bool {
+	return exceedsOften(there.Ahead, more.Ahead, float32(limit)) || exceedsOften(there.History, more.History, float32(limit))
 }
 
 func exceedsOften(there, more []float32, limit float32) bool {
@@ -119,6 +128,7 @@ func exceedsOften(there, more []float32, limit float32) bool {
 	if len(there) == 0 {
 		there = make([]float32, len(more))
 	}
+	there = there[:len(more)] // so the loop checks no bounds
 	for i, v := range more {
 		if v+there[i] > limit {
 			if allowed--; allowed < 0 {

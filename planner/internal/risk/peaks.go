@@ -74,3 +74,18 @@ func measurePeak(history []float32, step int, full, height float32) int {
 	}
 	return 0
 }
+
+// FindHighest returns the highest value; 0 if there is none.
+func FindHighest(values []float32) (top float32) {
+	for ; len(values) >= 4; values = values[4:] {
+		if values[0] > top || values[1] > top || values[2] > top || values[3] > top {
+			top = max(values[0], values[1], values[2], values[3])
+		}
+	}
+	for _, v := range values {
+		if v > top {
+			top = v
+		}
+	}
+	return top
+}
