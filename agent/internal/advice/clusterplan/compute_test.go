@@ -95,6 +95,7 @@ func TestSnapshotSurvivesItsPages(t *testing.T) {
 	sent := newSnapshot("a", 512, slices.Repeat([]planner.MiB{4}, 60)...)
 	for i := range sent.Host.VMs {
 		vm := &sent.Host.VMs[i]
+		vm.Directions = planner.Directions{Sent: []byte{byte(i), 2, 3}, Received: []byte{4, 5}}
 		vm.Far.CPU = newForecast(float64(i), predict.NextDayStep, 96)
 		vm.Observed.Network = planner.Observed{Past: slices.Repeat([]float32{float32(i)}, planner.PastSteps), PastUntil: testTime}
 	}
@@ -124,6 +125,7 @@ func FuzzSnapshot(f *testing.F) {
 	head, _ := seed.EncodePage(testTime, PageRequest{})
 	vms, _ := seed.EncodePage(testTime, PageRequest{WantsVMs: true})
 	f.Add(head, vms)
+	f.Add(head, []byte(`{"vms":[{"id":"x","sent_steps":9,"received_steps":-1}]}`))
 	f.Add(head, vms[:len(vms)-1])
 	f.Add(head, []byte(`{"vms":[{"id":"x","demands":[{"past_steps":-1}]}],"has_more":true}`))
 	f.Fuzz(func(t *testing.T, head, vms []byte) {

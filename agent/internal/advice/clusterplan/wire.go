@@ -15,7 +15,8 @@ import (
 )
 
 // A snapshot travels in pages. A page is one line of JSON, followed by the series of its VMs as little-endian float32:
-// for each VM and resource the near forecast, the far forecast and the history.
+// for each VM and resource the near forecast, the far forecast and the history. The directions of its traffic may follow
+// the series of a VM, as bytes.
 
 const (
 	maxPageBytes = 250 << 10
@@ -35,6 +36,8 @@ var errInvalid = errors.New("its answer has invalid values")
 type PageRequest struct {
 	WantsVMs bool         `json:"vms,omitempty"`
 	After    planner.VMID `json:"after,omitempty"`
+	// AcceptsDirections lets the directions be among the series. Agents of earlier releases leave them in the JSON.
+	AcceptsDirections bool `json:"accepts_directions,omitempty"`
 }
 
 type vmPage struct {
@@ -51,6 +54,9 @@ type wireVM struct {
 	NoNetwork struct{}              `json:"network,omitzero"`
 	NoFar     struct{}              `json:"far,omitzero"`
 	Demands   [resources]wireDemand `json:"demands"`
+	// SentSteps and ReceivedSteps are the lengths of the directions among the series.
+	SentSteps     int `json:"sent_steps,omitempty"`
+	ReceivedSteps int `json:"received_steps,omitempty"`
 }
 
 type wireDemand struct {
@@ -94,14 +100,19 @@ func (s *Snapshot) EncodePage(now time.Time, r PageRequest) ([]byte, error) {
 		return json.Marshal(head)
 	}
 	var page vmPage
-	var series []byte
+	var series [][]byte
+	var values seriesWriter
 	size := 0
 	for i := range s.Host.VMs {
 		if s.Host.VMs[i].ID <= r.After {
 			continue
 		}
-		var values seriesWriter
-		text, err := json.Marshal(values.appendVM(now, &s.Host.VMs[i]))
+		values = values[:0]
+		vm := values.appendVM(now, &s.Host.VMs[i])
+		if r.AcceptsDirections {
+			values.moveDirections(&vm)
+		}
+		text, err := json.Marshal(&vm)
 		if err != nil {
 			return nil, fmt.Errorf("encode VM %s: %w", s.Host.VMs[i].Name, err)
 		}
@@ -111,10 +122,10 @@ func (s *Snapshot) EncodePage(now time.Time, r PageRequest) ([]byte, error) {
 			break
 		}
 		page.VMs = append(page.VMs, text)
-		series = append(series, values...)
+		series = append(series, bytes.Clone(values))
 	}
 	text, err := json.Marshal(page)
-	return slices.Concat(text, []byte("\n"), series), err
+	return bytes.Join(append([][]byte{text, []byte("\n")}, series...), nil), err
 }
 
 type seriesWriter []byte
@@ -132,9 +143,7 @@ func (w *seriesWriter) appendVM(now time.Time, vm *planner.VM) wireVM {
 		if demand.HistorySteps > 0 {
 			demand.HistoryAge = now.Sub(seen.PastUntil)
 		}
-		for _, value := range seen.Past[len(seen.Past)-demand.HistorySteps:] {
-			w.appendValue(value)
-		}
+		w.appendValues(seen.Past[len(seen.Past)-demand.HistorySteps:])
 	}
 	return out
 }
@@ -144,15 +153,31 @@ func (w *seriesWriter) appendForecast(f *predict.Forecast) wireForecast {
 		return wireForecast{}
 	}
 	for _, quantiles := range append([]predict.Quantiles{f.Peak}, f.Steps...) {
-		for _, value := range quantiles {
-			w.appendValue(float32(value))
+		var values [len(predict.Levels)]float32
+		for level, value := range quantiles {
+			values[level] = float32(value)
 		}
+		w.appendValues(values[:])
 	}
 	return wireForecast{IsReady: true, Method: f.Method, Step: f.Step, Steps: len(f.Steps), Rise: f.Rise}
 }
 
-func (w *seriesWriter) appendValue(value float32) {
-	*w = binary.LittleEndian.AppendUint32(*w, math.Float32bits(max(0, value)))
+func (w *seriesWriter) appendValues(values []float32) {
+	data := slices.Grow(*w, valueSize*len(values))
+	for _, value := range values {
+		if value < 0 {
+			value = 0
+		}
+		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(value))
+	}
+	*w = data
+}
+
+// moveDirections takes the directions of a VM out of its JSON, of which they would be the largest part.
+func (w *seriesWriter) moveDirections(vm *wireVM) {
+	*w = append(append(*w, vm.Directions.Sent...), vm.Directions.Received...)
+	vm.SentSteps, vm.ReceivedSteps = len(vm.Directions.Sent), len(vm.Directions.Received)
+	vm.Directions = planner.Directions{}
 }
 
 // ReadSnapshot asks a host for all pages of its snapshot, and checks them.
@@ -165,7 +190,7 @@ func ReadSnapshot(now time.Time, ask func(PageRequest) ([]byte, error)) (*Snapsh
 	if err != nil {
 		return nil, err
 	}
-	request := PageRequest{WantsVMs: true}
+	request := PageRequest{WantsVMs: true, AcceptsDirections: true}
 	for page := 0; page < maxPages && len(s.Host.VMs) <= maxVMs; page++ {
 		if body, err = ask(request); err != nil {
 			return nil, err
@@ -250,6 +275,10 @@ func (r *seriesReader) readVM(now time.Time, in *wireVM) planner.VM {
 		fields.observed.Past = r.readValues(demand.HistorySteps)
 		fields.observed.Summarise(fields.far)
 	}
+	if in.SentSteps != 0 || in.ReceivedSteps != 0 {
+		vm.Directions.Sent = bytes.Clone(r.takeItems(in.SentSteps, 1))
+		vm.Directions.Received = bytes.Clone(r.takeItems(in.ReceivedSteps, 1))
+	}
 	return vm
 }
 
@@ -272,15 +301,26 @@ func (r *seriesReader) readForecast(in wireForecast) predict.Forecast {
 }
 
 func (r *seriesReader) readValues(count int) []float32 {
-	r.hasFailed = r.hasFailed || count < 0 || count > len(r.rest)/valueSize
+	data := r.takeItems(count, valueSize)
 	if r.hasFailed {
 		return nil
 	}
 	values := make([]float32, count)
 	for i := range values {
-		values[i] = math.Float32frombits(binary.LittleEndian.Uint32(r.rest[valueSize*i:]))
-		r.hasFailed = r.hasFailed || !isAmount(float64(values[i]))
+		value := math.Float32frombits(binary.LittleEndian.Uint32(data[valueSize*i:]))
+		if !(value >= 0 && value <= maxAmount) {
+			r.hasFailed = true
+		}
+		values[i] = value
 	}
-	r.rest = r.rest[valueSize*count:]
 	return values
+}
+
+// takeItems returns the bytes of the next items of a size.
+func (r *seriesReader) takeItems(count, size int) (data []byte) {
+	r.hasFailed = r.hasFailed || count < 0 || count > len(r.rest)/size
+	if !r.hasFailed {
+		data, r.rest = r.rest[:count*size], r.rest[count*size:]
+	}
+	return data
 }
