@@ -2,24 +2,18 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 
-	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/safety"
 	"headroom/agent/names"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
 )
-
-// comparedAtOnce is how many VMs one call asks a host about. It looks at them at the same time.
-const comparedAtOnce = 4
 
 // compareRequest asks a host whether it could run a VM, whatever room it has. Nothing follows from it.
 type compareRequest struct {
@@ -40,14 +34,12 @@ type compareAnswer struct {
 	ChecksAccess bool     `json:"checks_access,omitempty"`
 	Unchecked    []string `json:"unchecked,omitempty"`
 
-	isTooOld bool // to be asked
+	isTooOld   bool // to be asked
+	hasExpired bool // the caller had no time left
 }
 
-// answerCompare checks some VMs as the answer to a probe would, but for room, load and the VMs that run here.
-func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests []compareRequest) ([]compareAnswer, error) {
-	if len(requests) > comparedAtOnce {
-		return nil, fmt.Errorf("ask about at most %d VMs at once", comparedAtOnce)
-	}
+// compareConcurrently checks some VMs as the answer to a probe would, but for room, load and the VMs that run here.
+func (s *Surveyor) compareConcurrently(ctx context.Context, requests []compareRequest) []compareAnswer {
 	answers := make([]compareAnswer, len(requests))
 	var wg sync.WaitGroup
 	for i, r := range requests {
@@ -61,7 +53,7 @@ func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests
 		})
 	}
 	wg.Wait()
-	return answers, nil
+	return answers
 }
 
 func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
@@ -85,14 +77,12 @@ func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, req
 	}
 	answers := make([]compareAnswer, len(requests))
 	ask := func(ctx context.Context, h hosts.Host) (struct{}, error) {
-		for chunk := range slices.Chunk(pending[h.ID], comparedAtOnce) {
-			var batch []compareRequest
-			for _, i := range chunk {
-				batch = append(batch, requests[i])
-			}
-			for k, answer := range s.askHostToCompare(ctx, h.ID, batch) {
-				answers[chunk[k]] = answer
-			}
+		own := make([]compareRequest, len(pending[h.ID]))
+		for k, i := range pending[h.ID] {
+			own[k] = requests[i]
+		}
+		for k, answer := range s.askHostToCompare(ctx, h.ID, own) {
+			answers[pending[h.ID][k]] = answer
 		}
 		return struct{}{}, nil
 	}
@@ -109,27 +99,6 @@ func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, req
 
 func newFailedComparison(err error) compareAnswer {
 	return compareAnswer{Problem: "has not compared the VM's processor and disks: " + err.Error()}
-}
-
-func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, batch []compareRequest) []compareAnswer {
-	answers, err := hostcall.CallAny(ctx, s.opts.Mesh, s.opts.ID, host, methodCompare, batch, s.answerCompare)
-	switch {
-	case errors.Is(err, hostcall.ErrTooOld):
-		return slices.Repeat([]compareAnswer{{isTooOld: true}}, len(batch))
-	case err == nil && len(answers) != len(batch):
-		err = errors.New("its answer is malformed")
-	}
-	if err != nil {
-		return slices.Repeat([]compareAnswer{newFailedComparison(err)}, len(batch))
-	}
-	for i := range answers {
-		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
-		answers[i].Unchecked = safety.ReadUnchecked(&batch[i].Need, answers[i].ChecksAccess, answers[i].Unchecked)
-		if answers[i].Method != batch[i].Need.Method {
-			answers[i].Problem = "its agent only migrates running VMs: upgrade it"
-		}
-	}
-	return answers
 }
 
 // Source is what this host knows about the migrations of its own VMs.
@@ -150,6 +119,19 @@ type Comparer struct {
 	space     map[route][]room.PoolSpace
 	// skipped has the names of the hosts that have left a check out, by their warning.
 	skipped map[string][]string
+	// cached has the problem that each comparison has found; nil: none is cached.
+	cached     map[comparison]string
+	hasExpired bool
+}
+
+// comparison identifies a room.Question.
+type comparison struct {
+	route
+	mayShare bool
+}
+
+func identifyQuestion(q room.Question) comparison {
+	return comparison{route{q.VM.Need.VM, q.Host}, q.MayShare}
 }
 
 // route is the migration of a VM to a host.
@@ -162,6 +144,17 @@ type route struct {
 func (s *Surveyor) NewComparer(g *Reports, own Source) *Comparer {
 	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}, skipped: map[string][]string{}}
 }
+
+// NewCachingComparer returns a Comparer whose clusters share the hosts' answers.
+func (s *Surveyor) NewCachingComparer(g *Reports) *Comparer {
+	c := s.NewComparer(g, nil)
+	c.cached = map[comparison]string{}
+	return c
+}
+
+// HasExpired reports whether a VM was kept from a host only because there was no time left to ask. A packing that leaves
+// VMs out then proves nothing.
+func (c *Comparer) HasExpired() bool { return c.hasExpired }
 
 // NewCluster returns the cluster of the sheets, which asks its hosts until ctx ends.
 func (c *Comparer) NewCluster(ctx context.Context) *room.Cluster { return c.NewClusterFor(ctx, nil) }
@@ -194,6 +187,10 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 	var targets []planner.HostID
 	var requests []compareRequest
 	for i, q := range questions {
+		if why, isCached := c.cached[identifyQuestion(q)]; isCached {
+			out[i] = why
+			continue
+		}
 		from := sources[q.VM.Need.VM]
 		if c.own != nil {
 			out[i] = c.own.WhyNotTo(q.VM.Need.VM, q.Host)
@@ -218,6 +215,10 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 			c.unchecked[targets[k]] = true
 		}
 		out[places[k]] = why
+		c.hasExpired = c.hasExpired || answer.hasExpired
+		if c.cached != nil && !answer.hasExpired {
+			c.cached[identifyQuestion(questions[places[k]])] = why
+		}
 		c.noteSkipped(targets[k], answer.Unchecked)
 		if len(answer.Space) > 0 {
 			c.space[route{requests[k].Need.VM, targets[k]}] = answer.Space

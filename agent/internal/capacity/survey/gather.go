@@ -100,6 +100,7 @@ func (s *Surveyor) askReport(ctx context.Context, h hosts.Host, request reportRe
 	if h.IsSelf {
 		return s.buildOwnReport(request)
 	}
+	request.AcceptsBinary = true
 	report, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
 		request.Query = q
 		return hostcall.CallWithin(ctx, budget, s.opts.Mesh, h.ID, methodReport, request)

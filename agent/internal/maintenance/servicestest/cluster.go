@@ -53,6 +53,8 @@ type Host struct {
 	Network     *meshtest.Network
 	// IsDegraded makes it lack data, as while its hypervisor is down.
 	IsDegraded atomic.Bool
+	// DiskCheckTime is the time.Duration that it needs to compare the disks of a VM.
+	DiskCheckTime atomic.Int64
 	// Started receives each VM whose migration it starts.
 	Started chan planner.VMID
 
@@ -111,7 +113,8 @@ func (h *Host) open() (err error) {
 	}
 	fits := func(context.Context, planner.Need) []string { return nil }
 	h.cluster = peers.New(peers.Options{ID: id, Name: h.Name, Mesh: h.Mesh, Hosts: h.hosts, Policy: h.Policy, Logger: log, Host: h.Host,
-		Events: events.NewStream(), Orders: h.Commands, Offers: &records.Offers{Totals: records.NewTotals()}, CompareDisks: fits, CompareHardware: fits})
+		Events: events.NewStream(), Orders: h.Commands, Offers: &records.Offers{Totals: records.NewTotals()},
+		CompareDisks: h.compareDisks, CompareHardware: fits})
 	own := &ownreport.Builder{Policy: h.Policy, DescribePower: func() *room.Power { return nil }}
 	h.Surveyor = survey.New(survey.Options{
 		ID: id, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Own: own,
@@ -203,3 +206,8 @@ type noNotifier struct{}
 
 func (noNotifier) PublishEvent(_, _ string) {}
 func (noNotifier) Alarm(_, _ string)        {}
+
+func (h *Host) compareDisks(context.Context, planner.Need) []string {
+	time.Sleep(time.Duration(h.DiskCheckTime.Load()))
+	return nil
+}
