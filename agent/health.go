@@ -213,8 +213,11 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		facts.UnprotectedVMs = count.Short
 	}
 	facts.Ceph = a.shutdown.DescribeCeph()
-	if r := a.failover.LatestRunway(); r != nil && r.State == api.RunwayEnds && time.Until(r.Trends[0].EndsAt) < shortRunway {
-		facts.ShortRunway = "at the present growth, " + r.Trends[0].DescribeEnd()
+	if r := a.failover.LatestRunway(); r != nil {
+		facts.HasRunwayTimedOut = r.TimedOut == api.RunwayPartDates
+		if r.State == api.RunwayEnds && time.Until(r.Trends[0].EndsAt) < shortRunway {
+			facts.ShortRunway = "at the present growth, " + r.Trends[0].DescribeEnd()
+		}
 	}
 	if len(now.Host.Missing) > 0 { // the list of VMs may be outdated
 		return facts

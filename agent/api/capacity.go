@@ -170,6 +170,8 @@ type Loss struct {
 	During []string `json:"during,omitempty"`
 	// Drain is null for a zone, and in a cluster of more than 64 hosts.
 	Drain *DrainVerdict `json:"drain,omitempty"`
+	// HasTimedOut means that the check has reached its time limit. It is then unknown whether the VMs fit.
+	HasTimedOut bool `json:"timed_out,omitempty"`
 }
 
 // HomelessVM is a VM that would find no other host.

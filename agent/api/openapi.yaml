@@ -3755,6 +3755,9 @@ components:
           allOf:
           - $ref: '#/components/schemas/DrainVerdict'
           description: drain is null for a zone, and in a cluster of more than 64 hosts.
+        timed_out:
+          description: timed_out means that the check has reached its time limit. It is then unknown whether the VMs fit.
+          type: boolean
       required:
       - name
       - fits
@@ -5592,6 +5595,9 @@ components:
           allOf:
           - $ref: '#/components/schemas/RunwayExtension'
           description: extension is what would make CPU and memory last for a year. It is absent if they do, or if none was found.
+        timed_out:
+          description: timed_out is the first part that is unknown because the computation has reached its time limit. dates or extension
+          type: string
       required:
       - state
       - history_days
@@ -6184,6 +6190,9 @@ components:
           items:
             $ref: '#/components/schemas/NeededHost'
           type: array
+        timed_out:
+          description: timed_out means that the search has reached its time limit. It is then unknown which hosts could be off.
+          type: boolean
       required:
       - always
       - daily

@@ -20,6 +20,15 @@ const (
 	RunwayUnknown    RunwayState = "unknown"
 )
 
+// RunwayPart is a step in the computation of a Runway.
+type RunwayPart string
+
+// The parts, in the order in which they are computed.
+const (
+	RunwayPartDates     RunwayPart = "dates" // of CPU and memory
+	RunwayPartExtension RunwayPart = "extension"
+)
+
 // ResourceStorage is the space of a storage pool.
 const ResourceStorage Resource = "storage"
 
@@ -34,6 +43,8 @@ type Runway struct {
 	Trends []RunwayTrend `json:"trends"`
 	// Extension is what would make CPU and memory last for a year. It is absent if they do, or if none was found.
 	Extension *RunwayExtension `json:"extension,omitempty"`
+	// TimedOut is the first part that is unknown because the computation has reached its time limit.
+	TimedOut RunwayPart `json:"timed_out,omitempty"` // dates or extension
 }
 
 // RunwayTrend is the growth of one resource. Its figures are in cores for CPU, and otherwise in MiB.
@@ -93,6 +104,9 @@ func (r Runway) Explain() []string {
 	sentences := []string{r.Summary()}
 	if r.Reason != "" && r.State == RunwayEnds {
 		sentences = append(sentences, "CPU and memory are not judged: "+r.Reason+".")
+	}
+	if r.TimedOut == RunwayPartExtension {
+		return append(sentences, "How many more hosts would last a year is unknown: the search has reached its time limit. Try a number in a what-if.")
 	}
 	if r.Extension == nil && r.needsHosts() {
 		return append(sentences, "No number of hosts like the remaining ones was found to last a year: try other sizes in a what-if.")

@@ -38,6 +38,8 @@ func (c Capacity) Summary() string {
 	switch {
 	case len(c.Silent) > 0:
 		return fmt.Sprintf("N+1 unknown: only %d of %d hosts have answered.", len(c.Hosts), len(c.Hosts)+len(c.Silent))
+	case slices.ContainsFunc(c.Hosts, func(l Loss) bool { return l.HasTimedOut }):
+		return "N+1 unknown: the hosts have not checked all VMs within the time limit. Run `headroom health` to look for slow hosts or storage."
 	case len(c.Unplaced) > 0:
 		return fmt.Sprintf("N+1 not met: even with all hosts up, there is no place for %s.", countNoun(len(c.Unplaced), "VM"))
 	case len(needed) == 0 && len(tied) > 0:

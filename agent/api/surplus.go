@@ -24,6 +24,8 @@ type Surplus struct {
 	Asleep []string `json:"asleep,omitempty"`
 	// Needed must stay on whatever their load is, for example because they serve storage.
 	Needed []NeededHost `json:"needed,omitempty"`
+	// HasTimedOut means that the search has reached its time limit. It is then unknown which hosts could be off.
+	HasTimedOut bool `json:"timed_out,omitempty"`
 }
 
 // NeededHost is a host that must not be powered off.
@@ -34,6 +36,9 @@ type NeededHost struct {
 
 // Explain says in whole sentences which hosts could be off. With idleWatts above 0 it gives the energy too.
 func (s Surplus) Explain(idleWatts float64) (sentences []string) {
+	if s.HasTimedOut {
+		return []string{"Spare hosts unknown: the search has reached its time limit. Try removing a host in a what-if."}
+	}
 	var beside string
 	if len(s.Asleep) > 0 {
 		beside = " in addition to " + strings.Join(s.Asleep, ", ") + " (asleep)"

@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/meshtest"
 	"headroom/tests/require"
 )
 
@@ -41,6 +43,25 @@ func TestRunwayAndItsExtension(t *testing.T) {
 		}
 		time.Sleep(7 * time.Minute)
 		if codes := s.Hosts[2].listProblemCodes(); !slices.Contains(codes, "runway_short") {
+			s.T.Errorf("health has %v", codes)
+		}
+	})
+}
+
+func TestHealthSaysThatTheRunwayHasTimedOut(t *testing.T) {
+	require.Time(t)
+	g := Growing{HistoryDays: 20, Hosts: []HostSpec{{Name: "hv1", Cores: 16, GiB: 64}, {Name: "hv2", Cores: 16, GiB: 64}},
+		VMs: []GrowingVM{{VCPUs: 1, GiB: 4, Cores: func(int) float64 { return 0.01 }}}}
+	Run(t, "advise", func(s *Site) {
+		s.StartGrowing(g)
+		s.network.Intercept(func(_ context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
+			if call.Method == "compare" {
+				time.Sleep(41 * time.Second)
+			}
+			return deliver()
+		})
+		time.Sleep(9 * time.Minute)
+		if codes := s.Hosts[1].listProblemCodes(); !slices.Equal(codes, []string{"runway_unknown"}) {
 			s.T.Errorf("health has %v", codes)
 		}
 	})

@@ -35,6 +35,7 @@ const (
 	SharedSpaceLow      Code = "shared_storage_space_low"
 	MetadataLow         Code = "thin_metadata_low"
 	RunwayShort         Code = "runway_short"
+	RunwayUnknown       Code = "runway_unknown"
 	CephDegraded        Code = "ceph_degraded"
 	BackupLost          Code = "backup_lost"
 	ReplicationBroken   Code = "replication_broken"
@@ -117,6 +118,8 @@ var kinds = map[Code]kind{
 		remedy: "delete snapshots, or find the pool with `lvs` on {host} and run `lvextend --poolmetadatasize +1G VG/POOL`"},
 	RunwayShort: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
 		remedy: "run `headroom capacity`: it says what to add, and its flags try other changes"},
+	RunwayUnknown: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
+		remedy: "run `headroom capacity` on a less busy host, or check a given growth with `headroom capacity --growth 20`"},
 	// Ceph is asked once in two checks. Two results must agree, because placement groups are inactive while they peer.
 	CephDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
 		remedy: "run `ceph health detail`, and take no other Ceph host offline until it has recovered"},

@@ -43,6 +43,8 @@ type HostFacts struct {
 	Ceph *cephstate.Health `json:"ceph,omitempty"`
 	// ShortRunway says when the cluster runs out of capacity, if this host watches that and it is soon.
 	ShortRunway string `json:"short_runway,omitempty"`
+	// HasRunwayTimedOut is true if this host watches that, and has reached the time limit.
+	HasRunwayTimedOut bool `json:"runway_timed_out,omitempty"`
 	// SharedPools are the storage pools that other hosts use too.
 	SharedPools []api.StoragePool `json:"shared_pools,omitempty"`
 	// SharedStorages are those on which its VMs have disks.

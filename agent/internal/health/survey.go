@@ -32,7 +32,8 @@ func listSorted(list []string) string { return names.ListFew(slices.Sorted(slice
 
 func (s *clusterSurvey) findProblems() []Problem {
 	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
-		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findShortRunway(), s.findStorageProblems())
+		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findShortRunway(), s.findUnknownRunway(),
+		s.findStorageProblems())
 }
 
 // listLocalProblems lets each host speak only for itself.
@@ -159,6 +160,15 @@ func (s *clusterSurvey) findShortRunway() []Problem {
 	for _, a := range s.answers {
 		if a.ShortRunway != "" {
 			return []Problem{{Code: RunwayShort, Text: a.ShortRunway}}
+		}
+	}
+	return nil
+}
+
+func (s *clusterSurvey) findUnknownRunway() []Problem {
+	for _, a := range s.answers {
+		if a.HasRunwayTimedOut {
+			return []Problem{{Code: RunwayUnknown, Text: "the runway of CPU and memory is unknown: " + a.name + " has reached the time limit for computing it"}}
 		}
 	}
 	return nil

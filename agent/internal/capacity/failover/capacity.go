@@ -2,14 +2,12 @@ package failover
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/capacity/runway"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
@@ -41,9 +39,7 @@ func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
 	if began.Before(s.capacityUntil) {
 		return s.capacity, nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), survey.CompareTime) // others get the answer too
-	defer cancel()
-	out, err := s.checkCapacity(ctx, api.Scenario{})
+	out, err := s.checkCapacity(context.WithoutCancel(ctx), api.Scenario{}) // others get the answer too
 	if err == nil {
 		s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
 	}
@@ -58,49 +54,14 @@ func (s *Checker) CapacityIf(ctx context.Context, asked api.Scenario) (api.Capac
 	}
 	began := time.Now()
 	defer func() { time.AfterFunc(time.Since(began), done) }() // readers can keep the cluster busy only half of the time
-	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
-	defer cancel()
 	return s.checkCapacity(ctx, asked)
 }
 
-func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Capacity, error) {
-	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
-	if err != nil {
-		return api.Capacity{}, err
-	}
-	comparer := s.opts.Surveyor.NewComparer(&g, nil)
-	cluster := room.Changed{Cluster: comparer.NewCluster(ctx).WithCachedAnswers()}
-	_, measured := cluster.SumCapacity()
-	var scenario room.Scenario
-	if !asked.IsZero() {
-		if len(g.Received) == 0 {
-			return api.Capacity{}, fmt.Errorf("%w: no host has reported its capacity; see `headroom status`", api.ErrConflict)
-		}
-		if scenario, err = resolveScenario(&asked, g.Received, measured.Memory); err != nil {
-			return api.Capacity{}, err
-		}
-		cluster = cluster.Apply(scenario)
-	}
-	out := s.describeCapacity(&g, cluster)
-	if !asked.IsZero() {
-		out.Scenario = &asked
-	}
-	remaining := survey.Reports{Received: listRemaining(g.Received, scenario)}
-	out.Storage, out.Notes = s.opts.Surveyor.GatherStorage(ctx, &remaining)
-	out.Notes = slices.Concat(comparer.ListNotes(), s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1"), out.Notes)
-	out.Runway = s.computeRunway(ctx, &g, runway.Input{Cluster: cluster, Reports: remaining.Received, MeasuredCores: measured.CPU, Storage: out.Storage})
-	return out, nil
-}
-
-func (s *Checker) describeCapacity(g *survey.Reports, cluster room.Changed) api.Capacity {
-	losses := cluster.CheckLosses()
+func describeCapacity(g *survey.Reports, losses *room.Losses, unplaced []room.Move) api.Capacity {
 	out := api.Capacity{At: time.Now().UTC(), Hosts: newLosses(g, losses.Hosts), Zones: newLosses(g, losses.Zones), More: []api.MoreVMs{},
-		Silent: g.Unreachable, Unplaced: listHomeless(cluster.Unplaced)}
-	isComplete := len(g.Unreachable)+len(cluster.Unplaced) == 0
+		Silent: g.Unreachable, Unplaced: listHomeless(unplaced)}
+	isComplete := len(g.Unreachable)+len(unplaced) == 0
 	out.Fits = isComplete && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
-	if isComplete {
-		out.Surplus = newSurplus(cluster.FindSurplus(&losses), s.opts.Hosts.ListSleepingNames())
-	}
 	for i, class := range losses.Classes[:len(losses.More)] {
 		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
 		if losses.MoreForZones != nil {

@@ -17,6 +17,9 @@ import (
 	"headroom/planner/room"
 )
 
+// checkTimedOut replaces a verdict that may rest on comparisons for which there was no time.
+const checkTimedOut = "N+1 cannot be checked within the time limit"
+
 // NewFailoverCheck returns planner.Round.CheckFailover for a round that probes some destinations. The hosts are
 // only asked if it is called.
 func (s *Checker) NewFailoverCheck(ctx context.Context, destinations []planner.HostID) func([]planner.VMID, planner.HostID) []planner.Refusal {
@@ -34,7 +37,11 @@ func (s *Checker) WhyNoRepair(ctx context.Context, to planner.HostID) string {
 	if err != nil {
 		return "N+1 cannot be checked: " + err.Error()
 	}
-	if !check.LacksFailover() {
+	lacksFailover := check.LacksFailover()
+	if ctx.Err() != nil {
+		return checkTimedOut
+	}
+	if !lacksFailover {
 		return "N+1 holds without it"
 	}
 	return ""
@@ -53,6 +60,9 @@ func (s *Checker) newCheck(ctx context.Context, destinations []planner.HostID, u
 				return []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "N+1 cannot be checked: " + err.Error()}}
 			}
 			why = check.WhyBreaksFailover(vms, s.opts.ID, to)
+			if ctx.Err() != nil {
+				return []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: checkTimedOut}}
+			}
 			s.verdicts.add(key, why)
 		}
 		if why != "" {

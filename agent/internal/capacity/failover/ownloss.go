@@ -97,10 +97,11 @@ func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (coun
 	if err != nil || !slices.ContainsFunc(reports.Received, s.opts.Surveyor.IsOwn) {
 		return Unprotected{}, false
 	}
-	count.Short, count.Tied = s.opts.Surveyor.NewComparer(&reports, nil).NewCluster(ctx).CountUnprotected(s.opts.ID)
+	comparer := s.opts.Surveyor.NewComparer(&reports, nil)
+	count.Short, count.Tied = comparer.NewCluster(ctx).CountUnprotected(s.opts.ID)
 	// After the start, VMs that are not measured yet may count with all their vCPUs.
 	isWarmingUp := time.Since(s.began) < surveyRounds*s.opts.Round && slices.ContainsFunc(reports.Received, hasOnlyAssumedDemand)
-	isComplete := len(reports.Unreachable) == 0 // else a missing host may have the capacity
+	isComplete := len(reports.Unreachable) == 0 && !comparer.HasExpired() // else another host may have the capacity
 	return count, count.Short == 0 || isComplete && !isWarmingUp
 }
 

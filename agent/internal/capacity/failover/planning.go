@@ -9,7 +9,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/runway"
-	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/growth"
 	"headroom/agent/names"
@@ -21,7 +20,6 @@ const (
 	// One host computes the runway for health and the metrics: firstRunway after its start, and later every runwayInterval.
 	firstRunway    = 10 * time.Minute
 	runwayInterval = 2 * time.Hour
-	runwayTime     = 15 * time.Second
 )
 
 // resolveScenario finds the hosts and the VM that a scenario names, and completes its description of new hosts.
@@ -78,9 +76,9 @@ func listRemaining(reports []*room.Sheet, s room.Scenario) []*room.Sheet {
 }
 
 // computeRunway completes the input with the history, and with what keeps the cluster from being judged.
-func (s *Checker) computeRunway(ctx context.Context, g *survey.Reports, in runway.Input) *api.Runway {
-	missing := g.Unreachable
-	if len(missing) == 0 && s.opts.GatherLevels != nil {
+func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, in runway.Input) *api.Runway {
+	missing := q.reports.Unreachable
+	if len(missing) == 0 && ctx.Err() == nil && s.opts.GatherLevels != nil {
 		in.Cores, in.AllocatedMiB, missing = s.opts.GatherLevels(ctx)
 	}
 	closed := slices.IndexFunc(in.Reports, func(report *room.Sheet) bool { return report.Closed != "" })
@@ -93,7 +91,10 @@ func (s *Checker) computeRunway(ctx context.Context, g *survey.Reports, in runwa
 		in.WhyUnknown = in.Reports[closed].Name + " takes no VMs at the moment"
 	}
 	in.Now = time.Now()
-	in.IsLate = func() bool { return ctx.Err() != nil || time.Since(in.Now) > runwayTime }
+	ctx, cancel := context.WithTimeout(ctx, runwayTime)
+	defer cancel()
+	in.Cluster = q.newCluster(ctx)
+	in.IsLate = func() bool { return ctx.Err() != nil }
 	return runway.Compute(in)
 }
 

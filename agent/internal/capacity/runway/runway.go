@@ -41,7 +41,8 @@ type Input struct {
 	Storage             []api.StoragePool
 	// WhyUnknown is why CPU and memory cannot be judged; empty: they can.
 	WhyUnknown string
-	IsLate     func() bool
+	// IsLate stays true once the time limit is reached.
+	IsLate func() bool
 }
 
 // Compute returns the runway of a cluster.
@@ -49,9 +50,6 @@ func Compute(in Input) *api.Runway {
 	out := &api.Runway{State: api.RunwayUnknown, Reason: in.WhyUnknown, Trends: []api.RunwayTrend{}}
 	if in.WhyUnknown == "" {
 		out = in.judgeHosts()
-	}
-	if in.IsLate() {
-		out = &api.Runway{State: api.RunwayUnknown, Reason: "the computation has reached its time limit", Trends: []api.RunwayTrend{}}
 	}
 	for _, pool := range in.Storage {
 		out.Trends = in.appendPool(out.Trends, pool)
@@ -74,6 +72,9 @@ func Compute(in Input) *api.Runway {
 
 // judgeHosts returns the runway of CPU and memory. Its state is RunwayNoTrend if only the trends decide.
 func (in *Input) judgeHosts() *api.Runway {
+	if in.IsLate() {
+		return newTimedOut()
+	}
 	has, needs := in.Cluster.SumCapacity()
 	cpu, memory := growth.FitTrend(in.Cores), growth.FitTrend(in.AllocatedMiB)
 	out := &api.Runway{State: api.RunwayNoTrend, HistoryDays: min(cpu.Days, memory.Days), Trends: []api.RunwayTrend{}}
@@ -94,11 +95,22 @@ func (in *Input) judgeHosts() *api.Runway {
 		in.followTrend(api.RunwayTrend{Resource: api.ResourceMemory, Daily: in.AllocatedMiB, Level: findRecentLevel(in.AllocatedMiB, 1)}, memory,
 			float64(has.Memory-needs.Memory), func(rise float64) room.Scenario { return room.Scenario{MoreMemory: planner.MiB(rise)} }),
 	}
+	if in.IsLate() {
+		return newTimedOut()
+	}
 	if out.State == api.RunwayExhausted || out.Trends[0].State == api.RunwayEnds || out.Trends[1].State == api.RunwayEnds {
 		year := room.Scenario{CPUGrowth: api.RunwayDays * cpu.PerDay / coresPerShare, MoreMemory: planner.MiB(api.RunwayDays * memory.PerDay)}
 		out.Extension = in.findExtension(year)
+		if in.IsLate() {
+			out.Extension, out.TimedOut = nil, api.RunwayPartExtension
+		}
 	}
 	return out
+}
+
+func newTimedOut() *api.Runway {
+	return &api.Runway{State: api.RunwayUnknown, TimedOut: api.RunwayPartDates, Trends: []api.RunwayTrend{},
+		Reason: "the computation has reached its time limit"}
 }
 
 // findRecentLevel returns the median of the last known days.

@@ -1,11 +1,14 @@
 package runway
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/planner"
+	"headroom/planner/room"
 )
 
 var now = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -29,5 +32,40 @@ func TestYearIsOnlyPromisedIfAllResourcesLast(t *testing.T) {
 		if got := strings.Join(r.Explain(), " "); !strings.Contains(got, want) || strings.Contains(got, "To last a year") {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// computeWithin returns the runway of three hosts whose memory lasts for weeks. Time is up after some looks at the clock.
+func computeWithin(looks int) *api.Runway {
+	in := Input{Now: now, IsLate: func() bool { looks--; return looks < 0 }}
+	for _, id := range []planner.HostID{"a", "b", "c"} {
+		h := planner.Host{ID: id, Complete: true, View: planner.ClusterView{Stable: true}, Capacity: planner.Capacity{CPU: 8, Memory: 100 << 10},
+			VMs: []planner.VM{{ID: planner.VMID(id), VCPUs: 1, Memory: 40 << 10}}}
+		in.Reports = append(in.Reports, room.NewSheet(h, nil, planner.DefaultPolicy(), now))
+	}
+	in.Cluster.Cluster = room.NewCluster(in.Reports, 0, planner.DefaultPolicy(), now)
+	for day := range 20 {
+		in.Cores, in.AllocatedMiB = append(in.Cores, 3), append(in.AllocatedMiB, float64(1024*(101+day)))
+	}
+	return Compute(in)
+}
+
+func TestTimeLimitNeverChangesADate(t *testing.T) {
+	whole, seen := computeWithin(math.MaxInt), map[api.RunwayPart]bool{}
+	for looks := 0; !seen[""]; looks++ {
+		got := computeWithin(looks)
+		seen[got.TimedOut] = true
+		text := strings.Join(got.Explain(), " ")
+		want := map[api.RunwayPart]string{
+			api.RunwayPartDates:     "Runway unknown: the computation has reached its time limit.",
+			api.RunwayPartExtension: whole.Summary() + " How many more hosts would last a year is unknown",
+			"":                      strings.Join(whole.Explain(), " "),
+		}[got.TimedOut]
+		if !strings.HasPrefix(text, want) {
+			t.Errorf("after %d steps: %s", looks, text)
+		}
+	}
+	if len(seen) != 3 {
+		t.Errorf("the parts that have timed out are %v", seen)
 	}
 }
