@@ -58,7 +58,9 @@ itself off only if power.may_sleep is set there.`,
 			if err := c.completeScenario(cmd.Flags(), args); err != nil {
 				return err
 			}
+			endProgress := cli.ShowProgress(c.errOut, checkingCapacity)
 			all, err := c.useClient().CapacityIf(cmd.Context(), c.scenario)
+			endProgress()
 			if err == nil {
 				err = c.printResult(all, func(w *tabwriter.Writer) { writeCapacity(w, &all, float64(c.idleWatts), c.verbose) })
 			}
@@ -115,6 +117,8 @@ func (c *capacityCmd) addScenarioFlags(flags *pflag.FlagSet) {
 	})
 }
 
+const checkingCapacity = "Checking N+1, the runway and spare hosts"
+
 // shownReasons is how many VMs of one host or zone are explained if the list is long.
 const shownReasons = 2
 
@@ -144,7 +148,11 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool
 		} else if l.Drain != nil {
 			drains = yesNo(l.Drain.Empties)
 		}
-		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), yesNo(l.Fits), display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()))
+		fits := yesNo(l.Fits)
+		if l.HasTimedOut {
+			fits = "unknown"
+		}
+		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), fits, display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()))
 		reasons := l.Explain(l.Name)
 		if !verbose && len(reasons) > shownReasons+1 {
 			reasons = append(reasons[:shownReasons], fmt.Sprintf("--verbose shows %d more lines about %s.", len(reasons)-shownReasons, l.Name))
@@ -158,7 +166,9 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool
 	if len(c.Zones) > 0 {
 		head = append(head, "WITH ZONE FAILOVER")
 	}
-	cli.WriteRow(w, head...)
+	if len(c.More) > 0 {
+		cli.WriteRow(w, head...)
+	}
 	for _, m := range c.More {
 		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), display.MiB(m.MemoryMiB), itoa(m.WithoutHost)}
 		if m.WithoutZone != nil {

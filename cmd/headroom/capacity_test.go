@@ -300,3 +300,13 @@ func TestCapacityShortensLongListsOfVMs(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeLimitsAreShownAsUnknown(t *testing.T) {
+	var out strings.Builder
+	writeCapacity(&out, &api.Capacity{Hosts: []api.Loss{{Name: "hv1", VMs: 7, HasTimedOut: true}}, Surplus: &api.Surplus{HasTimedOut: true}}, 0, false)
+	for _, want := range []string{"N+1 unknown", "hv1\t7\tunknown", "Spare hosts unknown"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in:\n%s", want, &out)
+		}
+	}
+}

@@ -15,7 +15,9 @@ import (
 
 // showPlan prints what a drain would do. It fails if a VM would stay.
 func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
+	endProgress := cli.ShowProgress(c.errOut, "Planning the drain")
 	plan, err := c.useClient().PreviewDrain(ctx, r)
+	endProgress()
 	if err == nil {
 		err = c.printResult(plan, func(w *tabwriter.Writer) { c.writePlan(w, &plan, r) })
 	}

@@ -48,7 +48,9 @@ func (c *planCmd) showPlans(ctx context.Context) error {
 	if c.json && !c.onlyCluster {
 		return showHosts(ctx, c.env, (*api.Client).Plan, writeHostPlan)
 	}
+	endProgress := cli.ShowProgress(c.errOut, "Computing the plan")
 	plan, err := c.useClient().ClusterPlan(ctx)
+	endProgress()
 	if errors.Is(err, api.ErrNotFound) {
 		err = fmt.Errorf("%w: the answering agent is too old to plan for the cluster: upgrade it", api.ErrConflict)
 	}

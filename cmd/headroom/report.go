@@ -55,11 +55,15 @@ It adds which hosts could be powered off in the coming week, as "headroom capaci
 			if c.html && c.json {
 				return fmt.Errorf("%w: choose --html or --json", cli.ErrUsage)
 			}
+			endProgress := cli.ShowProgress(c.errOut, "Reading the history of all hosts")
 			r, err := c.useClient().ClusterReport(cmd.Context(), c.since)
+			endProgress()
 			if err != nil {
 				return err
 			}
+			endProgress = cli.ShowProgress(c.errOut, checkingCapacity)
 			capacity, err := c.useClient().Capacity(cmd.Context())
+			endProgress()
 			if cmd.Context().Err() != nil {
 				return err
 			}

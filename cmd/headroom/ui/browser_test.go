@@ -51,6 +51,15 @@ func TestInBrowser(t *testing.T) {
 			}
 		}
 	}
+	do(chromedp.Navigate(base + "/vms"))
+	const neverLoads = `addEventListener("click", (e) => e.preventDefault()); document.querySelector("a[href='/room']").click(); true`
+	if _, err := chromedp.Run(ctx, chromedp.Evaluate[bool](neverLoads)); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the page shows that the next one is loading", func() bool {
+		isShown, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`/Asking the hosts… \d+ s/.test(document.body.innerText)`))
+		return err == nil && isShown
+	})
 	do(chromedp.Navigate(base+"/history/vms/web1?last=1h"), chromedp.Click(".timeline a:last-of-type rect"), chromedp.WaitVisible(".timeline .selected"))
 	do(chromedp.Navigate(base), chromedp.Click(`a[href="/do/pause"]`), chromedp.SendKeys(`input[name="reason"]`, "new switch"),
 		chromedp.Click("button.warn"), chromedp.WaitVisible(".notice.bad:not([hidden])"))

@@ -84,6 +84,24 @@ func TestCapacityPageGivesTheEnergy(t *testing.T) {
 	}
 }
 
+func TestCapacityPageShowsTimeLimitsAsUnknown(t *testing.T) {
+	s, _, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	body := capacityBody{Capacity: api.Capacity{Hosts: []api.Loss{{Name: "hv1", HasTimedOut: true}}, Surplus: &api.Surplus{HasTimedOut: true}}}
+	var out bytes.Buffer
+	if err := s.pages["capacity"].Execute(&out, page{Frame: s.newFrame(texttest.NewCluster(3), "capacity"), Body: body}); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(out.String(), "<b>unknown</b>") || !strings.Contains(out.String(), "Spare hosts unknown") {
+		t.Errorf("the page is\n%s", &out)
+	}
+	if bars := drawFailures(body.Capacity.Hosts).Bars; len(bars) > 0 {
+		t.Errorf("the report shows %+v", bars)
+	}
+}
+
 func TestHistoryChartsHaveTheScaleOfTheirUnit(t *testing.T) {
 	for metric, want := range map[api.Metric]string{api.MetricDiskIOPS: "100", api.MetricDiskLatency: "20 ms", api.MetricLostDisk: "10 %"} {
 		values := api.Values{0.02}

@@ -58,6 +58,8 @@ func drawFailures(losses []api.Loss) barChart {
 	for _, l := range losses {
 		bar := gauge{Name: "without " + l.Name, IsContended: !l.Fits}
 		switch {
+		case l.HasTimedOut:
+			continue
 		case !l.Fits:
 			bar.Percent, bar.Text = 100, "not all VMs fit"
 		case l.Share == nil:

@@ -1,4 +1,4 @@
-// Replaces the content of the page every few seconds. Nothing else needs a script.
+// Replaces the content of the page every few seconds, and shows that a slow page is loading. Nothing else needs a script.
 "use strict";
 const every = 5000;
 let isLoggedOut = false;
@@ -28,6 +28,33 @@ async function update() {
     offline.hidden = false;
   }
 }
+
+const progress = Object.assign(document.createElement("p"), { id: "loading", role: "status" });
+let progressTimer;
+
+function endProgress() {
+  clearInterval(progressTimer);
+  progress.remove();
+}
+
+// The browser shows this page until the next one has arrived. The server gives up after a minute.
+function showProgress() {
+  endProgress();
+  let seconds = 0;
+  progressTimer = setInterval(() => {
+    progress.textContent = `Asking the hosts… ${++seconds} s`;
+    document.body.append(progress);
+    if (seconds > 65) endProgress();
+  }, 1000);
+}
+
+addEventListener("submit", showProgress);
+addEventListener("click", (e) => {
+  const opensElsewhere = e.ctrlKey || e.metaKey || e.shiftKey || e.altKey;
+  if (!opensElsewhere && e.target.closest("a[href^='/']:not([download])")) showProgress();
+});
+for (const event of ["pagehide", "popstate"]) addEventListener(event, endProgress);
+window.navigation?.addEventListener("navigateerror", endProgress);
 
 (async () => {
   while (!isLoggedOut) {
