@@ -40,6 +40,8 @@ type loop struct {
 	advice       records.AdviceMeter
 	risk         planner.CoreSeconds // of the last round
 	lookahead    time.Duration       // likewise
+	relief       reliefPace
+	retry        <-chan time.Time // nil unless a busy destination is to be asked again
 	decidedAt    time.Time
 	proposing    bool // the candidates of a decision are being probed
 	// heldChanges of state wait for the conclusion of that decision, or of an approved migration.
@@ -76,7 +78,9 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			l.planRound(ctx)
 			l.publishView()
 		case <-l.awaitRoundRequest():
-			l.continueDrain(ctx)
+			l.planExtraRound(ctx)
+		case <-l.retry:
+			a.requestRound()
 		case p := <-a.proposals:
 			l.finishProposal(p)
 			l.publishView() // offers depend on the planner's state
@@ -150,8 +154,13 @@ func (l *loop) loadLearned() error {
 func (l *loop) applyMigrationUpdate(ctx context.Context, u migration.Update) {
 	l.learnFromMigration(u)
 	if u.Done != nil {
+		l.relief.noteResult(u.Done)
 		l.publishView()
 		l.a.wg.Go(func() { l.a.requestRoundWhenCurrent(ctx) })
+		return
+	}
+	if _, isDraining := l.a.commands.Draining(); !isDraining && u.State == string(negotiate.SourceMigrating) {
+		l.a.requestRound() // for a further relief, whose probe can no longer overtake this lease
 	}
 }
 

@@ -31,8 +31,9 @@ func (l *loop) planRound(ctx context.Context) {
 	a.cluster.PublishDigest(host, l.hasInventory, now)
 	l.recordOutcomes(ctx, &host, now)
 	l.advice.Record(now, l.vms.TotalUnserved(), host.VMs)
+	l.relief.beginRegularRound(len(host.Outgoing) > 0)
 	if !l.proposing {
-		l.decide(ctx, host, now)
+		l.decide(ctx, l.beginRound(host, now), host)
 	}
 }
 
@@ -46,10 +47,10 @@ func (l *loop) buildCurrentHost(ctx context.Context) planner.Host {
 	return l.a.addPresentState(l.buildHost(l.vms.List()), snapshot)
 }
 
-// busyRetry is how soon a drain asks again a destination that receives the VMs of other hosts.
+// busyRetry is how soon a drain or an overloaded host asks again a destination that receives the VMs of other hosts.
 const busyRetry = time.Second
 
-// requestRound lets a drain start its next migration without waiting for the next round.
+// requestRound lets a drain or an overloaded host start its next migration without waiting for the next round.
 func (a *Agent) requestRound() {
 	select {
 	case a.roundRequests <- struct{}{}:
@@ -72,17 +73,24 @@ func (l *loop) awaitRoundRequest() <-chan struct{} {
 	return l.a.roundRequests
 }
 
-// continueDrain decides by the last forecasts, if this host is being drained.
-func (l *loop) continueDrain(ctx context.Context) {
-	if _, isDraining := l.a.commands.Draining(); !isDraining {
+// planExtraRound decides by the last forecasts, if this host is being drained or relieved. Those are of single VMs, so
+// one that has left is no longer part of the load.
+func (l *loop) planExtraRound(ctx context.Context) {
+	_, isDraining := l.a.commands.Draining()
+	if !isDraining && !l.relief.isUnderWay {
 		return
 	}
-	l.decide(ctx, l.buildCurrentHost(ctx), time.Now())
-	l.publishView()
+	host := l.buildCurrentHost(ctx)
+	round := l.beginRound(host, time.Now())
+	isUrgent := round.NeedsRelief() || round.State.AwaitedHost != ""
+	relieves := isUrgent && l.relief.allowsExtraRound() && len(round.Decision.Candidates) > 0
+	if isDraining || relieves {
+		l.decide(ctx, round, host)
+		l.publishView()
+	}
 }
 
-// decide records a decision, or begins to probe its candidates.
-func (l *loop) decide(ctx context.Context, host planner.Host, now time.Time) {
+func (l *loop) beginRound(host planner.Host, now time.Time) *planner.Round {
 	a := l.a
 	if !now.After(l.decidedAt) { // the time of a decision is its ID
 		now = l.decidedAt.Add(time.Nanosecond)
@@ -90,10 +98,15 @@ func (l *loop) decide(ctx context.Context, host planner.Host, now time.Time) {
 	l.decidedAt = now
 	l.applyHeldChanges() // they may have waited for an approved migration that did not start
 	l.state.Answers = a.commands.Answers(now)
-	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
+	return planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
+}
+
+// decide records the decision of a round, or begins to probe its candidates.
+func (l *loop) decide(ctx context.Context, round *planner.Round, host planner.Host) {
+	a := l.a
 	l.risk = round.Decision.Inputs.Risk
 	if l.state = round.State; len(round.Decision.Candidates) == 0 {
-		l.recordDecision(round.Decision, now)
+		l.recordDecision(round.Decision, round.Decision.At)
 		return
 	}
 	l.proposing = true
@@ -102,10 +115,6 @@ func (l *loop) decide(ctx context.Context, host planner.Host, now time.Time) {
 		select {
 		case a.proposals <- p:
 		case <-ctx.Done():
-		}
-		isDestinationBusy := len(host.Outgoing) == 0 && p.Decision.RefusedKinds[planner.RefuseConcurrency] > 0
-		if host.Draining && (p.started || isDestinationBusy && driver.Sleep(ctx, busyRetry)) {
-			a.requestRound()
 		}
 	})
 }
@@ -158,6 +167,8 @@ func (l *loop) finishProposal(p proposal) {
 		a.publish("approval-wanted", string(d.VM), fmt.Sprintf("decision %s: %s to %s %s",
 			records.ShortID(d.ID), d.VMName, a.cluster.HostName(d.To), d.Reason))
 	}
+	l.relief.noteProposal(&p)
+	l.scheduleExtraRound(&p)
 	l.endProposing(now, p.Conclusion, a.policy())
 	if !p.started {
 		return
@@ -167,6 +178,19 @@ func (l *loop) finishProposal(p proposal) {
 	}
 	l.outcomes.Expect(*d, now, l.vms.TotalUnserved())
 	a.publish("decision", string(d.VM), "move "+d.VMName+" to "+a.cluster.HostName(d.To)+": "+d.Reason)
+}
+
+// scheduleExtraRound lets a drain go on at once, and has a busy destination asked again.
+func (l *loop) scheduleExtraRound(p *proposal) {
+	d := &p.Decision
+	isDrainWaiting := d.Drain && d.Inputs.Outgoing == 0 && d.RefusedKinds[planner.RefuseConcurrency] > 0
+	l.retry = nil
+	switch {
+	case d.Drain && p.started:
+		l.a.requestRound()
+	case isDrainWaiting, p.AwaitedHost != "":
+		l.retry = time.After(busyRetry)
+	}
 }
 
 // recordDecision keeps a decision, and reports whether its result differs from that of

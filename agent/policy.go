@@ -70,7 +70,7 @@ func (a *Agent) Reload(next config.Config) error {
 	return nil
 }
 
-// drainConcurrency is how many migrations of a drain may run at once, unless the operator sets a limit.
+// drainConcurrency is how many migrations of a drain or a relief may run at once, unless the operator sets a limit.
 const drainConcurrency = 4
 
 // policyOf returns the planner's policy for a configuration. To add a planner setting,

@@ -103,7 +103,7 @@ func (r *Round) awaitsOutgoing(ranked []candidate) bool {
 		return false
 	}
 	i := slices.IndexFunc(ranked, func(c candidate) bool { return len(c.Refusals) == 0 && r.hasFeasiblePeerAmong(&c) })
-	return i < 0 || len(r.h.Outgoing) >= r.chooseConcurrency(ranked[i].vms[0], ranked[i].step.To, r.mostOutgoing())
+	return i < 0 || len(r.h.Outgoing) >= r.chooseConcurrency(ranked[i].vms[0], ranked[i].step.To, r.mostOutgoing(), leastSpeedup)
 }
 
 // Home is the host that a VM has left in a drain. It stays the same in further drains, so that the VM returns
@@ -276,14 +276,6 @@ const (
 	sharedDirtyRatio = 0.5
 )
 
-// incomingLimit returns how many VMs a host may be receiving, including that of a need.
-func (p *Policy) incomingLimit(need *Need) int {
-	if need.Drain {
-		return max(p.MaxIncoming, p.MaxDrainIncoming)
-	}
-	return p.MaxIncoming
-}
-
 // mostOutgoing returns how many migrations of the host may run at once. A bandwidth limit applies to each
 // copy, so more copies than the operator has allowed would multiply it.
 func (s *source) mostOutgoing() int {
@@ -298,14 +290,15 @@ func (s *source) outgoingLimit() int {
 	limit := s.mostOutgoing()
 	for _, id := range s.h.Outgoing {
 		if vm := s.h.findGuest(id); vm != nil {
-			limit = s.chooseConcurrency(vm, "", limit)
+			limit = s.chooseConcurrency(vm, "", limit, leastSpeedup)
 		}
 	}
 	return limit
 }
 
-// chooseConcurrency returns with how many concurrent migrations, up to a limit, a VM leaves fastest.
-func (s *source) chooseConcurrency(vm *VM, to HostID, limit int) int {
+// chooseConcurrency returns with how many concurrent migrations, up to a limit, a VM leaves fastest. Each further
+// one must bring some speedup.
+func (s *source) chooseConcurrency(vm *VM, to HostID, limit int, speedup float64) int {
 	best := min(limit, s.p.MaxOutgoing)
 	if vm.CopyLimit > 0 {
 		return best
@@ -321,7 +314,7 @@ func (s *source) chooseConcurrency(vm *VM, to HostID, limit int) int {
 			break
 		}
 		atBest, _ := s.predictDrainShare(vm, min(port, measured*BytesPerSecond(n)), n)
-		if leastSpeedup*atBest < shortest {
+		if speedup*atBest < shortest {
 			best, shortest = n, atBest
 		}
 	}
@@ -350,7 +343,7 @@ func (k DrainCheck) PredictDuration(steps []DrainStep) time.Duration {
 		if vm == nil {
 			continue
 		}
-		n := s.chooseConcurrency(vm, step.To, limit)
+		n := s.chooseConcurrency(vm, step.To, limit, leastSpeedup)
 		link := h.Learned.Link(step.To, *s.p).Bandwidth
 		if s.p.BandwidthLimit > 0 {
 			link = min(h.Learned.estimateLink(step.To, s.p).Bandwidth, link*BytesPerSecond(n))

@@ -16,6 +16,8 @@ type Conclusion struct {
 	Refused []RefusedDestination
 	// Offers are those that Round.Finish got for the VM of the decision.
 	Offers []Offer
+	// AwaitedHost is the destination that is worth waiting for, and is only busy; empty: none is. Ask again soon.
+	AwaitedHost HostID
 
 	lessons *lessons // nil unless Round.Finish made it
 }
@@ -39,8 +41,7 @@ type search struct {
 // gain there. Another VM is probed only if it seems to be the better choice.
 func (r *Round) Finish(probe Prober) Conclusion {
 	if len(r.candidates) == 0 {
-		unchanged := lessons{rest: r.State.Rest, askedForCapacity: r.State.AskedForRoom, unprobed: r.State.Unprobed}
-		return Conclusion{Decision: r.Decision, lessons: &unchanged}
+		return Conclusion{Decision: r.Decision, lessons: r.keepLessons()}
 	}
 	s := &search{Round: r, probe: probe}
 	s.askHosts(&r.candidates[0], r.Decision.Candidates)
@@ -59,7 +60,7 @@ func (r *Round) Finish(probe Prober) Conclusion {
 		}
 		var hosts []HostID
 		for _, o := range s.options {
-			if o.c == c && (o.Allowed() || c.apart != "") {
+			if o.c == c && (o.Allowed() || o.isOnlyBusy() && s.mayWait(c) || c.apart != "") {
 				hosts = append(hosts, o.To)
 			}
 		}
@@ -74,6 +75,9 @@ func (s *search) nextToAsk() *candidate {
 		if (i == 0 && o.Allowed() || o.c.apart != "") && !slices.Contains(s.asked, o.c) {
 			return o.c
 		}
+	}
+	if awaited := s.findAwaited(); awaited != nil && !slices.Contains(s.asked, awaited.c) {
+		return awaited.c
 	}
 	return nil
 }
@@ -100,9 +104,9 @@ func (s *search) refuseBestForFailover() bool {
 func (s *search) askHosts(c *candidate, hosts []HostID) {
 	s.asked = append(s.asked, c)
 	s.options = slices.DeleteFunc(s.options, func(o option) bool { return o.c == c && slices.Contains(hosts, o.To) })
-	offers := s.probe(s.needOf(c, c.vms[0]), hosts)
+	offers := s.probe(s.newProbe(c, c.vms[0]), hosts)
 	for _, vm := range c.vms[1:] {
-		more := s.probe(s.needOf(c, vm), hosts)
+		more := s.probe(s.newProbe(c, vm), hosts)
 		for i := range offers {
 			offers[i].Refusals = append(slices.Clip(offers[i].Refusals), refusalsOfFollower(vm, offers[i].Host, more)...)
 		}
@@ -129,8 +133,9 @@ func refusalsOfFollower(vm *VM, host HostID, offers []Offer) (out []Refusal) {
 // what gossip and earlier rounds say against it counts again.
 func (s *search) addOption(c *candidate, dst *destination) {
 	o := s.newOption(c, dst)
-	if i := slices.IndexFunc(s.peers, func(p Peer) bool { return p.ID == dst.Host }); i >= 0 && o.Allowed() {
-		o.Refusals = s.peerRefusals(c, &s.peers[i])
+	isOpen := o.Allowed() || o.isOnlyBusy() && s.mayWait(c)
+	if i := slices.IndexFunc(s.peers, func(p Peer) bool { return p.ID == dst.Host }); i >= 0 && isOpen {
+		o.Refusals = append(o.Refusals, s.peerRefusals(c, &s.peers[i])...)
 	}
 	s.options = append(s.options, o)
 }
@@ -153,6 +158,12 @@ func (s *search) guessOthers() {
 
 // conclude completes the decision with the best option.
 func (s *search) conclude() Conclusion {
+	if awaited := s.findAwaited(); awaited != nil {
+		return s.concludeWaiting(awaited)
+	}
+	if s.isExtraMigration() && !s.hasExtraDestination() {
+		return Conclusion{Decision: s.recordOutgoingLimit(s.stay, len(s.h.Outgoing)), lessons: s.keepLessons()}
+	}
 	d, c, learnt := s.Decision, &s.candidates[0], &lessons{askedForCapacity: s.State.AskedForRoom, unprobed: s.State.Unprobed}
 	found := len(s.options) > 0 && s.options[0].Allowed()
 	if found {
@@ -170,6 +181,7 @@ func (s *search) conclude() Conclusion {
 	case !found:
 		s.concludeStaying(&out)
 	case out.Decision.Action == ActionMove:
+		out.Destinations = s.dropOverloadedStandIns(out.Destinations)
 		learnt.swap = s.beginSwap(c, out.Decision.To)
 		if out.Decision.Cause.Restrictions().Failover { // only the best host was checked
 			out.Destinations = out.Destinations[:1]
@@ -230,7 +242,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	switch {
 	case d.Action == ActionStuck && unknown, isSweeping:
 		learnt.rest = s.newRest(d, s.p.RefusalBackoff/4)
-	case d.Action != ActionStay || learnt.askedForCapacity != s.State.AskedForRoom || d.RefusedKinds[RefuseConcurrency] > 0:
+	case d.Action != ActionStay || learnt.askedForCapacity != s.State.AskedForRoom || d.RefusedKinds[RefuseConcurrency]+d.RefusedKinds[RefuseStale] > 0:
 		learnt.rest = s.newRest(d, s.p.RefusalBackoff)
 	default:
 		learnt.rest = s.newRest(d, maxBackoffFactor*s.p.RefusalBackoff)

@@ -80,7 +80,7 @@ type Policy struct {
 	// host. Leases count as incoming.
 	MaxOutgoing int `json:"max_outgoing"`
 	MaxIncoming int `json:"max_incoming"`
-	// MaxDrainOutgoing and MaxDrainIncoming raise these limits for a drain, which uses them where that is faster.
+	// MaxDrainOutgoing and MaxDrainIncoming raise these limits for a drain and for relief, which use them where that is faster.
 	MaxDrainOutgoing int `json:"max_drain_outgoing,omitempty"`
 	MaxDrainIncoming int `json:"max_drain_incoming,omitempty"`
 	// RefusalBackoff is how long a refused pair of VM and host is not tried again. After a

@@ -282,6 +282,11 @@ type Need struct {
 	// Gain is the risk that the source would lose, less the cost of the move. The destination
 	// refuses to take on more.
 	Gain CoreSeconds `json:"gain_core_s,omitempty"`
+	// ReliefConcurrency is among how many concurrent copies a VM may arrive that leaves against contention. It is 0 for
+	// other migrations, and from an older agent.
+	ReliefConcurrency int `json:"relief_concurrency,omitempty"`
+	// AwaitedHost is as in State. That host keeps a place in its queue for the source.
+	AwaitedHost HostID `json:"awaited_host,omitempty"`
 	// Tentative says that the source only asks. No host makes room for the VM.
 	Tentative bool `json:"tentative,omitempty"`
 	// MakesRoomFor is a VM of the destination that leaves once this VM has left its

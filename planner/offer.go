@@ -177,6 +177,9 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		host.Payback = need.Profile.payback // with its own, a quiet host would refuse to relieve an overloaded one
 		o.Refusals = riskRefusals(&host, &need, now)
 	}
+	if len(o.Refusals) == 0 {
+		o.Refusals = h.refuseFreshPeak(&host, &need)
+	}
 	return o
 }
 
@@ -309,7 +312,7 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 		out.addIf(other != "", RefuseAntiAffinity, "must not share a host with %s", other)
 		out = append(out, need.ZoneRefusals...)
 	}
-	arriving, limit := h.Arriving(), p.incomingLimit(need)
+	arriving, limit := h.Arriving(), h.incomingLimit(need, &p)
 	out.addIf(arriving >= limit, RefuseConcurrency, "is already receiving VMs (%d); the limit is %d", arriving, limit)
 	return out
 }

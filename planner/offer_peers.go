@@ -54,6 +54,9 @@ func (r *Round) listWantedHosts(c *candidate) []HostID {
 		partner = c.displacedFor.From
 	}
 	wanted := []HostID{c.balanceTo, partner}
+	if r.isRelief(c) {
+		wanted = append(wanted, r.State.AwaitedHost, r.findRefuge(c))
+	}
 	if r.isAdvised(c) {
 		wanted = append(wanted, r.State.AdvisedHost)
 	}
@@ -144,7 +147,8 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 	if len(out) > 0 {
 		return out
 	}
-	if peer.Incoming >= r.p.MaxIncoming && c.step.To == "" { // gossip is too slow for a drain, which asks the host itself
+	asksItself := c.step.To != "" || r.mayWait(c) // gossip is too slow for a drain and for relief
+	if peer.Incoming >= r.p.MaxIncoming && !asksItself {
 		out = append(out, refuse(RefuseConcurrency, "is already receiving VMs (%d); the limit is %d", peer.Incoming, r.p.MaxIncoming))
 	}
 	if c.to != "" && c.to != peer.ID {
@@ -172,8 +176,8 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 		if peer.ID == r.State.AskedForRoom && vm.History.LastFrom == peer.ID && ago < maxBackoffFactor*r.p.RefusalBackoff && c.duty == "" {
 			out = append(out, refuse(RefuseReturn, "the VM has just left that host to free capacity there"))
 		}
-		// The probe of a drain can overtake the lease of its previous VM. The host then refuses this lease once.
-		retriesAtOnce := c.step.To != "" && r.State.wasBusyOnce(vm.ID, peer.ID)
+		// A probe can overtake the lease of another VM. The host then refuses this lease once.
+		retriesAtOnce := asksItself && r.State.wasBusyOnce(vm.ID, peer.ID)
 		if b, ok := r.State.backoffFor(vm.ID, peer.ID); ok && b.Host != "" && !retriesAtOnce {
 			out = append(out, b.refusal(r.now))
 		}

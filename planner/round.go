@@ -75,6 +75,7 @@ func newRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand
 	r.dropObsoleteAdvice()
 	r.noteDrain()
 	r.State = r.watchOverload(r.State)
+	r.dropObsoleteWait()
 	r.recordInputs()
 	return r
 }
@@ -87,8 +88,8 @@ func (r *Round) decide() {
 		d.setAction(ActionFrozen, "%s", why[0])
 		return
 	}
-	if n, limit := len(r.h.Outgoing), r.outgoingLimit(); n >= limit {
-		d.setAction(ActionStay, "%s from this host under way; the limit is %d", plural(n, "migration"), limit)
+	if limit := max(r.outgoingLimit(), r.reliefLimit()); len(r.h.Outgoing) >= limit {
+		*d = r.recordOutgoingLimit(*d, limit)
 		return
 	}
 	if r.h.Draining && r.h.Drain.AwaitsPlan && len(r.h.VMs) > 0 {
@@ -127,6 +128,13 @@ func (r *Round) decide() {
 	if r.awaitsOutgoing(all) {
 		d.setAction(ActionStay, "this host is being drained; %s under way", plural(len(r.h.Outgoing), "migration"))
 		return
+	}
+	if r.isExtraMigration() {
+		all = slices.DeleteFunc(all, func(c candidate) bool { return !r.mayBeExtra(c) })
+		if len(all) == 0 {
+			*d = r.recordOutgoingLimit(*d, len(r.h.Outgoing))
+			return
+		}
 	}
 	r.proposeBest(all)
 }

@@ -48,7 +48,7 @@ func TestEachPeerRule(t *testing.T) {
 		{RefuseStale, func(_ *Host, p *Peer, _ *State) { p.DigestAge, p.ValidFor = 3*time.Second, 2*time.Second }},
 		{RefuseDraining, func(_ *Host, p *Peer, _ *State) { p.Draining = true }},
 		{RefuseDistance, func(_ *Host, p *Peer, _ *State) { p.RTT, p.RTTKnown = time.Second, true }},
-		{RefuseConcurrency, func(_ *Host, p *Peer, _ *State) { p.Incoming = 1 }},
+		{RefuseConcurrency, func(_ *Host, p *Peer, st *State) { p.Incoming, st.WaitingSince = 1, epoch.Add(-time.Hour) }},
 		{RefuseCPUModel, func(_ *Host, p *Peer, _ *State) { p.CPUModel = "other" }},
 		{RefusePool, func(_ *Host, p *Peer, _ *State) { p.Pools = []string{"other"} }},
 		{RefuseNetwork, func(_ *Host, p *Peer, _ *State) { p.Networks = []string{"other"} }},

@@ -63,6 +63,9 @@ type State struct {
 	// lacked CPU; zero: it does not.
 	OverloadedSince time.Time `json:"overloaded_since,omitzero"`
 	OverloadedAt    time.Time `json:"overloaded_at,omitzero"`
+	// AwaitedHost is the busy destination for which an overloaded host waits. WaitingSince is when it began to wait for any.
+	AwaitedHost  HostID    `json:"awaited_host,omitempty"`
+	WaitingSince time.Time `json:"waiting_since,omitzero"`
 	// Swap is nil unless one is under way.
 	Swap *Swap `json:"swap,omitempty"`
 	// AdvisedVM and AdvisedHost are the migration that was last proposed to the operator.
@@ -80,11 +83,17 @@ type lessons struct {
 	unprobed         []HostID
 }
 
+// keepLessons returns the lessons of a round that has learned nothing.
+func (r *Round) keepLessons() *lessons {
+	return &lessons{rest: r.State.Rest, askedForCapacity: r.State.AskedForRoom, unprobed: r.State.Unprobed}
+}
+
 // NoteStarted notes that a migration has begun. All is weighed again after it.
 func (s State) NoteStarted() State {
 	s.Rest = nil
 	s.AskedForRoom = ""
 	s.Unprobed = nil
+	s.endWait()
 	return s
 }
 
@@ -149,6 +158,10 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 		s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
 		s.Followers = append(s.Followers, l.followers...)
 		s.Swap = cmp.Or(l.swap, s.Swap)
+	}
+	s.AwaitedHost = c.AwaitedHost
+	if c.AwaitedHost != "" {
+		s.WaitingSince = cmp.Or(s.WaitingSince, now)
 	}
 	s.noteAdvice(&c.Decision)
 	s.Rest, s.AskedForRoom = l.rest, l.askedForCapacity

@@ -100,6 +100,7 @@ type Cluster struct {
 	log  *slog.Logger
 
 	needs       probedNeeds
+	queue       reliefQueue
 	claims      zoneClaims
 	attempts    knownAttempts
 	findAttempt AttemptFinder // nil: the driver has no such records

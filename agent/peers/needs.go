@@ -2,6 +2,7 @@ package peers
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,7 +68,17 @@ func addNeed(all map[needKey]probedNeed, need planner.Need, now time.Time, lifet
 func (n *probedNeeds) addProbe(need planner.Need, now time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	delete(n.probes, needKey{need.VM, need.From})
+	n.dropOldestProbe(need.From)
 	addNeed(n.probes, need, now, probeLifetime, maxHostProbes)
+}
+
+// dropOldestProbe frees a place if a host has used all of its own. A fast relief or drain probes that many VMs.
+func (n *probedNeeds) dropOldestProbe(from planner.HostID) {
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(n.probes)), func(key needKey) bool { return key.from != from })
+	if len(keys) >= maxHostProbes {
+		delete(n.probes, slices.MinFunc(keys, func(a, b needKey) int { return n.probes[a].at.Compare(n.probes[b].at) }))
+	}
 }
 
 // noteAnswer notes how a probe was answered.

@@ -94,7 +94,10 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	}
 	if r := c.arrivals.check(need.From, need.VM, 0, time.Now()); r != nil && need.Operator { // who would be told that it has started
 		o.Refusals = append(o.Refusals, planner.Refusal{Kind: planner.RefuseConcurrency, Text: r.Text})
+	} else if r != nil && need.ReliefConcurrency > 0 { // it must not wait for this host
+		o.Refusals = append(o.Refusals, planner.Refusal{Kind: planner.RefuseBackoff, Text: r.Text})
 	}
+	o.Refusals = append(o.Refusals, c.queue.checkTurn(&need, &o, time.Now())...)
 	if len(o.Refusals) > 0 {
 		c.claims.remove(&need)
 	}
@@ -181,6 +184,7 @@ func (c *Cluster) AnswerReserve(from negotiate.HostID, m negotiate.Message, leas
 	}
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
 	if len(o.Refusals) == 0 {
+		c.queue.endTurn(from)
 		c.needs.addLease(need, time.Now())
 		c.arrivals.begin(from, m.VM, m.Attempt, time.Now())
 		return nil
