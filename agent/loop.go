@@ -31,6 +31,7 @@ type loop struct {
 	inventory    inventory
 	hasInventory bool
 	memoryFloor  admission.MemoryFloor
+	young        youngLoad
 
 	state        planner.State
 	learned      planner.Learned
@@ -74,6 +75,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 		case <-sample:
 			l.vms.Sample(toStrings(a.driver.Snapshot().Outgoing))
 			l.publishView()
+			l.observeYoungVMs(cfg.Sampling.Interval.Duration)
 		case <-round:
 			l.planRound(ctx)
 			l.publishView()

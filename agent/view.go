@@ -150,6 +150,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	h.NUMANodes = plannerNodes(info.Nodes, l.vms.FreeIsolatedCPUs())
 	h.HugePages = hugePagesForVMs(l.inventory.host.Memory.HugePages, h.VMs)
 	l.addResources(&h, list)
+	l.young.addToVMs(time.Now(), h.VMs)
 	l.addStorage(&h, list)
 	slices.SortFunc(h.VMs, func(a, b planner.VM) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return h

@@ -2,7 +2,9 @@ package sites
 
 import (
 	"testing"
+	"time"
 
+	"headroom/agent/config"
 	"headroom/tests/require"
 )
 
@@ -31,6 +33,36 @@ func TestOverloadedHostsShareOneDestination(t *testing.T) {
 		}
 		if len(sent) < 4 {
 			s.T.Errorf("the first migrations are only from %v", sent)
+		}
+	})
+}
+
+func TestLastingLoadOfYoungVMsCounts(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		if seconds, _ := s.PlayYoungOverload(1, 4); seconds < 45 || seconds > 120 {
+			s.T.Errorf("the first migration starts after %.0f s", seconds)
+		}
+	})
+}
+
+func TestShortBootStormMovesNothing(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		s.Config.Forecast.BootTime = config.Default().Forecast.BootTime
+		busy := s.AddHost(HostSpec{Name: "hv1", Cores: 16, GiB: 512, VMs: repeatVM("db", 2, VMSpec{VCPUs: 4, GiB: 4, Cores: 2})})
+		s.AddHost(HostSpec{Name: "hv2", Cores: 16, GiB: 512})
+		s.WarmUp()
+		boot := func(age time.Duration) float64 {
+			if age < 40*time.Second {
+				return 2
+			}
+			return 0.1
+		}
+		for _, vm := range repeatVM("desktop", 10, VMSpec{VCPUs: 2, GiB: 2, Demand: boot}) {
+			busy.AddVM(vm)
+		}
+		time.Sleep(3 * time.Minute)
+		if all := s.ListMigrations(); len(all) > 0 {
+			s.T.Errorf("%d migrations: %s", len(all), s.DescribeLayout())
 		}
 	})
 }
