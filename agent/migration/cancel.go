@@ -30,7 +30,9 @@ func (m *Manager) applyCancel(ctx context.Context, cancel negotiate.Cancel) erro
 // An orderly abort needs the cooperation of the destination, its storage and both QEMUs. Without it, an abort
 // escalates after these times.
 const (
-	closeDataAfter = 1500 * time.Millisecond
+	// discardMemoryAfter does not depend on QEMU, which answers nothing while it sends its last pages.
+	discardMemoryAfter = 100 * time.Millisecond
+	closeDataAfter     = 1500 * time.Millisecond
 	// closeControlAfter ends libvirt's wait for a destination that hangs while it opens or closes a disk.
 	closeControlAfter = 3 * time.Second
 	// stalledAfter is when the migration is listed in Snapshot.Stalled.
@@ -58,6 +60,9 @@ func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Rout
 		route.Cancel()
 		return
 	}
+	if route.DiscardMemory != nil {
+		time.AfterFunc(discardMemoryAfter, route.DiscardMemory)
+	}
 	if !m.awaitFlush(ctx, vm, route) {
 		return
 	}
@@ -69,9 +74,6 @@ func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Rout
 	}
 	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
 		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
-	}
-	if route.DiscardMemory != nil {
-		route.DiscardMemory()
 	}
 }
 

@@ -49,7 +49,7 @@ func (b *cluster) startHanging(cause waitCause) (release func()) {
 		b.route.CloseControl = release
 	} else {
 		fail := func() { b.t.Error("a connection is closed, so libvirt queues an abort behind a QEMU that hangs") }
-		b.route = Route{CloseData: fail, CloseControl: fail, BytesSent: func() uint64 { return 1 },
+		b.route = Route{DiscardMemory: b.route.DiscardMemory, CloseData: fail, CloseControl: fail, BytesSent: func() uint64 { return 1 },
 			HasSentMemory: func() bool { return true }, AwaitsDestination: func() bool { return false }}
 		driver.progressErr = hypervisor.ErrTimeout
 	}
@@ -104,19 +104,23 @@ func TestHangingQEMUStallsWithoutADecision(t *testing.T) {
 	})
 }
 
-// QEMU has sent its last page, so libvirt's abort has no effect. The link would deliver the rest within a second.
+// QEMU sends its last pages or has sent them, so libvirt's abort has no effect. The link would deliver them within a second.
 func TestAbortDiscardsMemoryInTransit(t *testing.T) {
-	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
-		var release func()
-		b.route.DiscardMemory = func() { release() }
-		release = b.startHanging(waitsForDestination)
-		time.Sleep(time.Second)
-		b.nodes["a"].manager.HandleEvent(hypervisor.Event{Kind: hypervisor.EventDefined, ID: string(vmID)})
-		time.Sleep(time.Second)
-		if now := b.nodes["a"].manager.Snapshot(); len(now.Outgoing) > 0 {
-			t.Errorf("the copy goes on: %+v", now)
-		}
-		b.settle(5 * time.Second)
-		b.wantRunner("a")
-	})
+	for _, cause := range []waitCause{waitsForDestination, waitsForQEMU} {
+		scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+			discarded := make(chan struct{})
+			b.route.DiscardMemory = sync.OnceFunc(func() { close(discarded) })
+			release := b.startHanging(cause)
+			time.Sleep(time.Second)
+			b.nodes["a"].manager.HandleEvent(hypervisor.Event{Kind: hypervisor.EventDefined, ID: string(vmID)})
+			select {
+			case <-discarded:
+			case <-time.After(400 * time.Millisecond):
+				t.Errorf("cause %v: the memory is still on its way", cause)
+			}
+			release()
+			b.settle(5 * time.Second)
+			b.wantRunner("a")
+		})
+	}
 }
