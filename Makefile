@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -180,6 +180,10 @@ bench-power: ## the host-hours that the strategy pack saves on recorded traces (
 
 bench-sites: ## play an operator on random sites in virtual time; writes tests/bench/results/sites.md (ARGS='-first 23 -sites 1' for one)
 	@GOGC=400 $(GO) run ./tests/bench/sites -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/sites.md)
+
+# Runs with ARGS='-out bin/size.jsonl -only PARTS' add up until all is played.
+bench-size: ## relieve dense hosts, and measure capacity and plan with up to 32 hosts; writes tests/bench/results/size.md (ARGS='-only hosts-12' for a part)
+	@GOGC=400 $(GO) run ./tests/bench/size -doc tests/bench/results/size.md $(ARGS)
 
 # Each run adds to the results of the earlier ones. Remove the file to begin anew.
 bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only sampler' for a part)
