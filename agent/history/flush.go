@@ -20,6 +20,8 @@ const (
 	maxOpenChunks, maxOpenChunksInMemory = 4, 8
 	// maxLogs is the number of log values in a tier from which all open chunks are written.
 	maxLogs = 4096
+	// idleSeconds is how often the chunks of VMs that have ended are written. Batches let the archive close in between.
+	idleSeconds = 600
 	// maxUnsavedSeconds is how far the time in a VM's stored entry may lag behind its newest sample.
 	maxUnsavedSeconds = 3600
 )
@@ -79,7 +81,7 @@ func (s *Store) collectChanges() (entries [][]logEntry, changed []*vm, err error
 	ids := make([]uint32, 0, len(s.active))
 	for id, m := range s.active {
 		if m.isStored() {
-			delete(s.active, id)
+			s.deactivateVM(m)
 			continue
 		}
 		ids = append(ids, id)
@@ -286,7 +288,7 @@ func (s *Store) hasChunkEnded(tier int, chunk, now int64) bool {
 	return (chunk+1)*chunkPoints*s.steps[tier]+sealDelay*s.steps[0] <= now
 }
 
-// copySealable copies the open chunks that have ended, or that are too many.
+// copySealable copies the open chunks that have ended or are too many, and those of idle VMs.
 func (s *Store) copySealable() []sealedChunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -294,9 +296,10 @@ func (s *Store) copySealable() []sealedChunk {
 	all := slices.ContainsFunc(s.logs, func(refs []logRef) bool { return len(refs) > maxLogs })
 	var out []sealedChunk
 	for _, m := range s.active {
+		isIdle := m.last < now-now%idleSeconds-idleSeconds/2 && !m.hasOpenBucket()
 		for t, heads := range m.openChunks {
 			for i, h := range heads {
-				isDue := s.hasChunkEnded(t, h.chunk, now) || len(heads)-i > maxOpenChunks
+				isDue := isIdle || s.hasChunkEnded(t, h.chunk, now) || len(heads)-i > maxOpenChunks
 				isUrgent := all || h.bypassesLog
 				if !h.isLogged() || !isUrgent && (!isDue || len(out) >= maxSealedPerFlush) {
 					continue

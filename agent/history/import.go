@@ -76,7 +76,7 @@ func (s *Store) importIntoTier(m *vm, signal Signal, tier int, points []Point, v
 // findOrAddVM returns the VM with a name, and marks it as active. It adds one that is not known.
 func (s *Store) findOrAddVM(name string) (*vm, error) {
 	if m := s.vms[name]; m != nil {
-		s.active[m.id] = m
+		s.activateVM(m)
 		return m, nil
 	}
 	return s.addVM(name)

@@ -41,8 +41,10 @@ func (s *Store) loadState() error {
 		if s.isVolatile(0) {
 			m.rebuildFromSecondTier(s.steps)
 		}
-		if !m.isStored() {
-			s.active[m.id] = m
+		if m.isStored() {
+			s.deactivateVM(m)
+		} else {
+			s.activateVM(m)
 		}
 	}
 	return nil

@@ -104,13 +104,43 @@ func (v *vm) isStored() bool {
 			return false
 		}
 	}
+	return !v.hasOpenBucket() && v.savedLast >= 0
+}
+
+func (v *vm) hasOpenBucket() bool {
 	isOpen := func(a accumulator) bool { return a.open }
 	for _, ser := range v.series {
 		if ser != nil && slices.ContainsFunc(ser.buckets, isOpen) {
-			return false
+			return true
 		}
 	}
-	return v.savedLast >= 0
+	return false
+}
+
+// idleSeries stands for each series of a VM that is not active, which saves most of its memory. It is never written.
+var idleSeries = &series{buckets: make([]accumulator, maxTiers)}
+
+// deactivateVM lets flushes skip a VM that isStored. The caller holds mu.
+func (s *Store) deactivateVM(m *vm) {
+	delete(s.active, m.id)
+	for signal, ser := range m.series {
+		if ser != nil {
+			m.series[signal] = idleSeries
+		}
+	}
+}
+
+// activateVM prepares a VM for new points. The caller holds mu.
+func (s *Store) activateVM(m *vm) {
+	if s.active[m.id] != nil {
+		return
+	}
+	s.active[m.id] = m
+	for signal, ser := range m.series {
+		if ser == idleSeries {
+			m.series[signal] = &series{buckets: make([]accumulator, len(s.steps))}
+		}
+	}
 }
 
 // signalMask returns a bit mask of the VM's signals.
