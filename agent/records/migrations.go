@@ -291,6 +291,12 @@ func (l *Migrations) List(q api.Query) (api.List[api.Migration], error) {
 	slices.SortFunc(latest, func(a, b api.Migration) int { // as in the store, also if several have started at once
 		return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID))
 	})
+	if len(latest) >= MaxMigrations && l.Err() == nil { // of those that started with the oldest, some may be only in the store
+		oldest := latest[0].Started
+		for len(latest) > 0 && latest[0].Started.Equal(oldest) && latest[0].Ended != nil && latest[0].Outcome != outcomeUnknown {
+			latest = latest[1:]
+		}
+	}
 	return (&lister[api.Migration]{
 		store: l.store, kind: kindMigration,
 		position: func(m *api.Migration) api.Position { return api.Position{At: m.Started, ID: m.ID} },

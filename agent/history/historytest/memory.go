@@ -1,6 +1,7 @@
 package historytest
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -170,13 +171,14 @@ func (s *Store) Records(kind string, before time.Time, id string, limit int) ([]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []history.Record
-	for i := len(s.records) - 1; i >= 0 && len(out) < limit; i-- {
+	for i := len(s.records) - 1; i >= 0; i-- {
 		r := &s.records[i]
 		if r.Kind == kind && (before.IsZero() || r.At.Before(before) || r.At.Equal(before) && r.ID < id) {
 			out = append(out, s.records[i])
 		}
 	}
-	return out, nil
+	slices.SortFunc(out, func(a, b history.Record) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.ID, a.ID)) })
+	return out[:min(len(out), max(0, limit))], nil
 }
 
 // PutBlob keeps a blob.
