@@ -100,7 +100,7 @@ func (s *Service) gatherActivity(ctx context.Context, g usage.Grid) *api.Assessm
 	for _, answer := range answers {
 		lists = append(lists, answer.answer.Migrations)
 		a.Advice = append(a.Advice, answer.answer.Advice...)
-		a.Missing = addOmitted(a.Missing, answer.host, answer.answer.Migrations.Omitted, "migrations")
+		a.Missing = addOmitted(a.Missing, answer.host, answer.answer.Migrations.Omitted, "oldest migrations")
 	}
 	a.Migrations = mergeMigrations(lists)
 	rankOf := map[api.AdviceState]int{api.AdviceStanding: -1}

@@ -2,6 +2,7 @@ package queries
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"headroom/agent/api"
@@ -34,25 +35,33 @@ func (s *Service) answerAccounts(ctx context.Context, r request) (list accountLi
 	if now := time.Now(); to.After(now) { // a day that has not ended must not be cached
 		to = now
 	}
-	for _, e := range s.listEntries() {
+	hasPeaks := func(e *usage.Entry) bool {
 		// A VM that has left may run elsewhere, and only three weeks of its history have followed it.
 		isLongLived := e.IsRunning || e.LastSeen.Sub(e.FirstSeen) >= time.Hour
-		hasPeaks := r.ForSizing && isLongLived && e.MayHaveData(to.Add(-warmPeriod), to)
+		return r.ForSizing && isLongLived && e.MayHaveData(to.Add(-warmPeriod), to)
+	}
+	entries := slices.DeleteFunc(s.listEntries(), func(e usage.Entry) bool { return !e.MayHaveData(from, to) && !hasPeaks(&e) })
+	usage.SortByWeight(entries, func(e *usage.Entry) float64 { // reading what each has used would take too long
+		if hasPeaks(e) {
+			return max(e.MeanVCPUs(from, to), e.MeanVCPUs(to.Add(-warmPeriod), to))
+		}
+		return e.MeanVCPUs(from, to)
+	})
+	for _, e := range entries {
 		switch {
 		case ctx.Err() != nil:
 			return list, ctx.Err()
-		case !e.MayHaveData(from, to) && (!hasPeaks || len(list.Accounts) == maxAccounts):
-		case len(list.Accounts) == maxAccounts:
-			list.Omitted++
-		default:
+		case len(list.Accounts) < maxAccounts:
 			account, err := s.ledger.ReadAccount(e, from, to)
-			if err == nil && hasPeaks {
+			if err == nil && hasPeaks(&e) {
 				err = s.ledger.AddEarlierDays(&account, to.Add(-warmPeriod), to)
 			}
 			if err != nil {
 				return list, err
 			}
 			list.Accounts = append(list.Accounts, account)
+		case e.MayHaveData(from, to):
+			list.Omitted++
 		}
 	}
 	return list, nil
@@ -68,7 +77,7 @@ func (s *Service) gatherVMs(ctx context.Context, r request) ([]*assessment.VM, [
 	byHost := map[string][]usage.Account{}
 	for _, a := range answers {
 		byHost[a.host] = append(byHost[a.host], a.answer.Accounts[:min(len(a.answer.Accounts), maxAccounts)]...)
-		missing = addOmitted(missing, a.host, a.answer.Omitted, "VMs")
+		missing = addOmitted(missing, a.host, a.answer.Omitted, "least significant VMs")
 	}
 	return assessment.MergeAccounts(byHost), missing
 }

@@ -220,6 +220,6 @@ func addOmitted(missing []api.SilentHost, host string, omitted int, what string)
 	if omitted <= 0 {
 		return missing
 	}
-	problem := fmt.Sprintf("its %d oldest %s are left out; choose a shorter period", omitted, what)
+	problem := fmt.Sprintf("its %d %s are left out; choose a shorter period", omitted, what)
 	return append(missing, api.SilentHost{Host: host, Problem: problem})
 }

@@ -144,7 +144,7 @@ func mergeTimeline(g usage.Grid, parts []hostAnswer[hostSeries], missing []api.S
 	var lists []migrationList
 	for _, part := range parts {
 		lists = append(lists, part.answer.Migrations)
-		t.Missing = addOmitted(t.Missing, part.host, part.answer.Migrations.Omitted, "migrations")
+		t.Missing = addOmitted(t.Missing, part.host, part.answer.Migrations.Omitted, "oldest migrations")
 	}
 	t.Migrations = slices.DeleteFunc(mergeMigrations(lists), func(m api.PastMigration) bool { return m.Failed })
 	t.Segments = findSegments(g, parts, t.Series)

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
+	"headroom/agent/history"
 	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
@@ -21,6 +23,8 @@ const (
 	saveInterval = time.Hour
 	maxEntries   = 10_000
 	maxSizes     = 16
+	// evictedAtOnce saves sorting a full catalog for each new VM.
+	evictedAtOnce = 100
 )
 
 // Size is the configuration of a VM from a time on.
@@ -71,6 +75,26 @@ func (e *Entry) LatestSize() Size { return e.SizeAt(e.LastSeen) }
 // MayHaveData reports whether to read the VM's history for a period. A running VM may have imported data of any time.
 func (e *Entry) MayHaveData(from, to time.Time) bool {
 	return e.IsRunning || e.FirstSeen.Before(to) && e.LastSeen.Add(saveInterval).After(from)
+}
+
+// MeanVCPUs returns the vCPUs that were allocated to the VM on average over a period.
+func (e *Entry) MeanVCPUs(from, to time.Time) float64 {
+	length := max(time.Second, to.Sub(from))
+	first, last := max(0, e.FirstSeen.Sub(from)), max(0, min(length, e.LastSeen.Sub(from)))
+	return float64(max(1, e.LatestSize().VCPUs)) * max(0, last-first).Seconds() / length.Seconds()
+}
+
+// SortByWeight puts the running VMs first, and then those of the highest weight. Equal ones keep their order.
+func SortByWeight(entries []Entry, weigh func(*Entry) float64) {
+	weights := make(map[string]float64, len(entries))
+	for i := range entries {
+		if e := &entries[i]; e.IsRunning {
+			weights[e.ID] = math.Inf(1)
+		} else {
+			weights[e.ID] = weigh(e)
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(weights[b.ID], weights[a.ID]) })
 }
 
 // Catalog keeps the names and sizes of VMs for as long as their history. It is safe for concurrent use.
@@ -127,8 +151,35 @@ func (c *Catalog) NoteVMs(now time.Time, list []vms.VM) error {
 		}
 	}
 	if len(c.entries) > maxEntries {
-		for _, e := range c.sortEntries()[maxEntries:] {
-			delete(c.entries, e.ID)
+		errs = append(errs, c.evictEntries(now, list))
+	}
+	return errors.Join(errs...)
+}
+
+// seriesDeleter is a store that can delete the history of a VM.
+type seriesDeleter interface{ Forget(vm string) error }
+
+var _ seriesDeleter = (*history.Store)(nil)
+
+// evictEntries drops the VMs that were small, ran briefly and ended long ago. It also deletes their records and series,
+// so that the store, which can only go by age, stays below its own limits.
+func (c *Catalog) evictEntries(now time.Time, present []vms.VM) error {
+	entries := c.sortEntries()
+	SortByWeight(entries, func(e *Entry) float64 {
+		if now.Sub(e.LastSeen) < saveInterval {
+			return math.MaxFloat64
+		}
+		return e.MeanVCPUs(e.FirstSeen, now)
+	})
+	var errs []error
+	for _, e := range entries[maxEntries-evictedAtOnce:] {
+		if slices.ContainsFunc(present, func(vm vms.VM) bool { return vm.Domain.ID == e.ID }) { // paused or arriving
+			continue
+		}
+		delete(c.entries, e.ID)
+		errs = append(errs, c.store.PutRecord(kindVM, time.Unix(1, 0), e.ID, []byte("{}"))) // expired, so the next sweep deletes it
+		if store, ok := c.store.(seriesDeleter); ok {
+			errs = append(errs, store.Forget(e.ID))
 		}
 	}
 	return errors.Join(errs...)
