@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/capacity/failover"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 )
 
 const (
-	// A host that advises looks for a newer plan every followInterval. It computes one itself if VMs have started,
-	// stopped or migrated since, or after replanInterval.
+	// A host that advises looks for a newer plan every followInterval. It computes one itself if the newest is that
+	// old and VMs have started, stopped or migrated since, or after replanInterval.
 	followInterval = 5 * time.Minute
 	replanInterval = 30 * time.Minute
 )
@@ -20,8 +22,19 @@ const (
 type followedPlan struct {
 	knownPlan
 	recalledAt time.Time
+	// recalledIn is the layout at that time.
+	recalledIn failover.Layout
+	// triedAt is when this host last began a plan, which may have failed.
+	triedAt time.Time
 	// replannedAt is when this host last computed a plan because it seemed outdated.
 	replannedAt time.Time
+}
+
+// hasExpired reports whether the plan is too old for a layout. Where VMs come and go, that changes all the time.
+func (f *followedPlan) hasExpired(layout failover.Layout) bool {
+	age := f.Age + time.Since(f.recalledAt)
+	isOld := !f.IsKnown || age >= replanInterval || f.Layout != layout && age >= followInterval
+	return isOld && time.Since(f.triedAt) >= followInterval
 }
 
 // FollowPlan makes the advice of a round agree with the cluster's plan, so that no two hosts count on the same free
@@ -46,7 +59,7 @@ func (a *Advisor) adoptStep(ctx context.Context, round *planner.Round, own plann
 		return own, true
 	}
 	isUrgent := own.Decision.Cause != planner.CauseBalance
-	migrations := a.keepOwnMigrations(plan.Migrations)
+	migrations := a.keepOpenMigrations(plan.Migrations)
 	if len(migrations) == 0 || migrations[0].ForVM != "" {
 		return round.ReplaceAdvice(own, nil), isUrgent
 	}
@@ -56,6 +69,14 @@ func (a *Advisor) adoptStep(ctx context.Context, round *planner.Round, own plann
 		return round.ReplaceAdvice(own, nil), true
 	}
 	return round.ReplaceAdvice(own, &step.Decision), isUrgent
+}
+
+// keepOpenMigrations returns this host's steps, without those whose VM has left or ended.
+func (a *Advisor) keepOpenMigrations(migrations []api.PlanMove) []api.PlanMove {
+	host := a.opts.View.Host()
+	return slices.DeleteFunc(a.keepOwnMigrations(migrations), func(m api.PlanMove) bool {
+		return view.FindVM(&host, planner.VMID(m.VMs[0].ID)) == nil
+	})
 }
 
 func (p *knownPlan) hasAdvice(d *planner.Decision) bool {
@@ -71,18 +92,18 @@ func (a *Advisor) updateFollowed(ctx context.Context, mayBeOutdated bool) knownP
 	f, layout := &a.followed, a.opts.Failover.ReadLayout()
 	own := a.known.findPlan("")
 	isSuperseded := own.IsKnown && own.Age < time.Since(f.recalledAt)
-	if isSuperseded || f.Layout != layout || time.Since(f.recalledAt) >= followInterval {
+	if isSuperseded || f.recalledIn != layout || f.hasExpired(layout) || time.Since(f.recalledAt) >= followInterval {
 		f.knownPlan = a.recallPlan(ctx, "")
-		f.recalledAt = time.Now()
+		f.recalledAt, f.recalledIn = time.Now(), layout
 	}
 	isDue := mayBeOutdated && time.Since(f.replannedAt) >= followInterval
-	if f.IsKnown && f.Layout == layout && f.Age < replanInterval && !isDue {
+	if !f.hasExpired(layout) && !isDue {
 		return f.knownPlan
 	}
 	if isDue {
 		f.replannedAt = time.Now()
 	}
-	f.knownPlan = knownPlan{IsKnown: true, Layout: layout}
+	f.knownPlan, f.triedAt = knownPlan{}, time.Now()
 	if _, err := a.ComputePlan(ctx); err == nil {
 		f.knownPlan = a.known.findPlan("")
 		f.recalledAt = time.Now()
