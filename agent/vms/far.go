@@ -134,17 +134,23 @@ func (f *FarForecaster) chooseWork(list []VM, now time.Time) (*VM, func(*VM, tim
 // readWeek returns the last week of a VM without forecasts.
 func (f *FarForecaster) readWeek(v *VM, now time.Time) (FarForecasts, error) {
 	until := now.Truncate(farInterval)
+	week, err := buildWeek(newWallClockHistory(f.History, until.In(f.Location)), v.Domain.ID, until)
+	return FarForecasts{VM: v.Domain.ID, At: until, Week: week}, err
+}
+
+// buildWeek returns what could be read, also after an error.
+func buildWeek(h History, id string, until time.Time) (*Week, error) {
 	from := until.Add(-(weekSteps + 1) * farInterval) // one more shows whether the VM ran before the week
 	var demand, levels [resourceCount]map[int64]float64
 	var errs []error
 	for r := range resourceCount {
 		var err error
-		demand[r], levels[r], err = readDemand(f.History, v.Domain.ID, r, from, until)
+		demand[r], levels[r], err = readDemand(h, id, r, from, until)
 		errs = append(errs, err)
 	}
 	week := Week{}.withIntervals(&demand, &levels, from, until)
-	week.addDirections(f.History, v.Domain.ID, from, until)
-	return FarForecasts{VM: v.Domain.ID, At: until, Week: week}, errors.Join(errs...)
+	week.addDirections(h, id, from, until)
+	return week, errors.Join(errs...)
 }
 
 // chooseVM returns the VM that has waited longest for an interval to be learned, or nil.
@@ -236,8 +242,14 @@ func (f *FarForecaster) learnDemand(v *farVM, id string, until time.Time) error 
 		demand[r], levels[r], err = readDemand(f.History, id, r, v.next, until)
 		errs = append(errs, err)
 	}
-	v.week = v.week.withIntervals(&demand, &levels, v.next, until)
-	v.week.addDirections(f.History, id, v.next, until)
+	if shifted := newWallClockHistory(f.History, until.In(f.Location)); shifted.differsSince(v.next) {
+		var err error
+		v.week, err = buildWeek(shifted, id, until)
+		errs = append(errs, err)
+	} else {
+		v.week = v.week.withIntervals(&demand, &levels, v.next, until)
+		v.week.addDirections(f.History, id, v.next, until)
+	}
 	if !v.hasBegun {
 		v.skipEmptyDays(&demand, until, f.Location)
 	}

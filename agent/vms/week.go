@@ -13,7 +13,7 @@ import (
 const weekSteps = 7 * 288
 
 // Week has the predict.PastLevel of a VM's demand in each five minutes of the last week, by Resource, for memory
-// the mean. The latest is last. A Week never changes, so that other goroutines may read it.
+// the mean. The latest is last, and the steps follow local time. A Week never changes, so that other goroutines may read it.
 type Week struct {
 	Means [resourceCount][]float32
 	// BurstVariances are as predict.AddBurst returns them.
