@@ -55,6 +55,7 @@ func (a *Agent) newBackfill() *backfill.Service {
 	return backfill.New(backfill.Options{
 		Mesh: a.opts.Mesh, History: a.opts.Store, Logger: a.log,
 		ListVMs: a.listVMs, ListLivePeers: a.hosts.ListLivePeers, Relearn: a.noteHistoryChanged,
+		CoreSpeed: func() float64 { return a.view.Load().Host.CoreSpeed },
 	})
 }
 

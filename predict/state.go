@@ -116,6 +116,20 @@ func (f *Forecaster) relearnState(body []byte) error {
 	return nil
 }
 
+// Relearn forgets everything but the last 512 samples, and learns from them again after a conversion, as to another unit.
+func (f *Forecaster) Relearn(convert func(sample float64) float64) error {
+	fresh, err := New(f.config)
+	if err != nil {
+		return err
+	}
+	for _, x := range f.series.recentSamples(len(f.series.samples)) {
+		fresh.Observe(convert(x))
+	}
+	*f = *fresh
+	f.rebindBlend()
+	return nil
+}
+
 // readState reads the body of the present version.
 func (f *Forecaster) readState(body []byte) error {
 	c := &codec.Codec{Buf: body, Reading: true}

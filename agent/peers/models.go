@@ -21,12 +21,15 @@ const maxModelBytes = 160 << 10
 func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms.Model) {
 	c.background.Go(func() {
 		var errs []error
+		speed := c.describeSelf().CoreSpeed
 		for _, m := range models {
+			m.CoreSpeed = speed
 			errs = append(errs, c.sendJSON(to, methodModel, m))
 		}
 		history, err := vms.ReadPast(c.opts.History, string(vm), time.Now())
 		errs = append(errs, err)
 		for _, p := range history {
+			p.CoreSpeed = speed
 			errs = append(errs, c.sendJSON(to, methodHistory, p))
 		}
 		if err := errors.Join(errs...); err != nil {
@@ -61,6 +64,8 @@ func (c *Cluster) answerModel(_ context.Context, from mesh.HostID, body []byte) 
 	if !c.needs.hasLease(planner.VMID(m.VM), planner.HostID(from), time.Now()) {
 		return nil, fmt.Errorf("this host has no lease of VM %s", m.VM)
 	}
+	sender := planner.Host{CoreSpeed: m.CoreSpeed}
+	m.CoreRatio = sender.CoresPerCore(c.describeSelf().CoreSpeed)
 	select {
 	case c.opts.Models <- m:
 		return nil, nil
@@ -79,7 +84,8 @@ func (c *Cluster) answerHistory(_ context.Context, from mesh.HostID, body []byte
 	if !c.needs.hasLease(planner.VMID(p.VM), planner.HostID(from), time.Now()) {
 		return nil, fmt.Errorf("this host has no lease of VM %s", p.VM)
 	}
-	signal, points, err := p.Points()
+	host, sender := c.describeSelf(), planner.Host{CoreSpeed: p.CoreSpeed}
+	signal, points, err := p.PointsOnCores(sender.CoresPerCore(host.CoreSpeed), c.findVCPUs(&host, planner.VMID(p.VM), planner.HostID(from)))
 	if err != nil {
 		return nil, err
 	}
@@ -93,4 +99,21 @@ func (c *Cluster) answerHistory(_ context.Context, from mesh.HostID, body []byte
 		c.opts.Relearn(p.VM)
 	}
 	return nil, nil
+}
+
+// describeSelf does without Options.Host, which a Cluster that only exchanges history need not have.
+func (c *Cluster) describeSelf() planner.Host {
+	if c.opts.Host == nil {
+		return planner.Host{}
+	}
+	return c.opts.Host()
+}
+
+// findVCPUs returns those of a VM that has arrived or is about to; 0: they are not known.
+func (c *Cluster) findVCPUs(host *planner.Host, vm planner.VMID, from planner.HostID) int {
+	if i := slices.IndexFunc(host.VMs, func(own planner.VM) bool { return own.ID == vm }); i >= 0 {
+		return host.VMs[i].VCPUs
+	}
+	need, _ := c.needs.findProbe(vm, from, time.Now()) // an old one will do
+	return need.VCPUs
 }

@@ -22,6 +22,8 @@ type Past struct {
 	// Peaks has the 95th percentiles of CPU demand and of traffic likewise, of the last week at most, so that it ends with
 	// Means. Older agents send none.
 	Peaks []byte `json:"peaks,omitempty"`
+	// CoreSpeed is that of the host that sends it. Older agents send none.
+	CoreSpeed float64 `json:"core_speed,omitempty"`
 }
 
 const maxHistoryMeans = int(farMemory/farInterval) + 1

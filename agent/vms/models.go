@@ -33,6 +33,10 @@ type Model struct {
 	State    []byte    `json:"state"`
 	// Surges tell the VM's bursts from demand that lasts.
 	Surges []predict.Surge `json:"surges,omitempty"`
+	// CoreSpeed is that of the host that sends it. Older agents send none.
+	CoreSpeed float64 `json:"core_speed,omitempty"`
+	// CoreRatio is set by the receiver: how many of its cores do the work of one of the sender's. 0 counts as 1.
+	CoreRatio float64 `json:"-"`
 }
 
 // modelBlobs begins the names under which the store keeps models.
@@ -128,10 +132,17 @@ func (m *Monitor) useModel(v *trackedVM, saved Model, now time.Time) {
 	if age > maxModelAge || age < -maxModelAge {
 		return
 	}
-	v.surges[saved.Resource] = predict.NewSurgeTracker(m.opts.Sampling.Interval.Duration, saved.Surges)
+	conversion := coreConversion{ratio: 1}
+	if saved.Resource == CPU && saved.CoreRatio > 0 {
+		conversion = coreConversion{saved.CoreRatio, v.Domain.VCPUs}
+	}
+	v.surges[saved.Resource] = predict.NewSurgeTracker(m.opts.Sampling.Interval.Duration, conversion.convertSurges(saved.Surges))
 	model, err := m.newForecaster()
 	if err == nil {
 		err = model.UnmarshalBinary(saved.State)
+	}
+	if err == nil && conversion.isNeeded() {
+		err = model.Relearn(conversion.convertDemand)
 	}
 	if err != nil {
 		m.log.Info("model not usable, training a new one", "vm", v.Domain.Name, "resource", saved.Resource, "err", err)

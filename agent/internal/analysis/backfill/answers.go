@@ -38,5 +38,9 @@ func (s *Service) answerFind(ctx context.Context, _ planner.HostID, spans []span
 }
 
 func (s *Service) answerFetch(_ context.Context, _ planner.HostID, vm string) ([]vms.Past, error) {
-	return vms.ReadPast(s.opts.History, vm, time.Now())
+	series, err := vms.ReadPast(s.opts.History, vm, time.Now())
+	for i := range series {
+		series[i].CoreSpeed = s.opts.CoreSpeed()
+	}
+	return series, err
 }

@@ -29,7 +29,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, signal string, start int64, means, peaks []byte) {
 		g := gap{span: span{"web", from, from.Add(time.Hour)}, maxCores: 4, maxMiB: 1024}
 		store := &importLog{points: map[history.Key][]history.Point{}}
-		_, _ = g.storeAnswer(store, []vms.Past{{VM: "other", Signal: signal, From: time.Unix(start, 0), Means: means, Peaks: peaks}})
+		_, _ = g.storeAnswer(store, []vms.Past{{VM: "other", Signal: signal, From: time.Unix(start, 0), Means: means, Peaks: peaks}}, 0)
 		for key, points := range store.points {
 			limit := min(g.findLimit(key.Signal), math.MaxFloat32)
 			for _, p := range points {

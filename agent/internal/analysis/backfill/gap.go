@@ -72,12 +72,13 @@ func findGap(h vms.History, dom *platform.Domain, now time.Time) (*gap, error) {
 }
 
 // storeAnswer stores a peer's answer, and returns how many points that has added or raised.
-func (g *gap) storeAnswer(h peers.History, series []vms.Past) (added int, err error) {
+func (g *gap) storeAnswer(h peers.History, series []vms.Past, coreSpeed float64) (added int, err error) {
 	if len(series) > len(history.Signals()) {
 		return 0, fmt.Errorf("the answer has %d series, more than there are signals", len(series))
 	}
 	for _, one := range series {
-		signal, offered, err := one.Points()
+		sender := planner.Host{CoreSpeed: one.CoreSpeed}
+		signal, offered, err := one.PointsOnCores(sender.CoresPerCore(coreSpeed), 0) // selectPoints has the limit
 		if err != nil {
 			return added, err
 		}

@@ -44,6 +44,8 @@ type Options struct {
 
 	ListVMs       func() []vms.VM
 	ListLivePeers func() []hosts.Host
+	// CoreSpeed returns planner.Host.CoreSpeed.
+	CoreSpeed func() float64
 	// Relearn is called when the history of a VM has changed.
 	Relearn func(vm string)
 }
@@ -153,7 +155,7 @@ func (s *Service) fetchHistory(ctx context.Context, host planner.HostID, g *gap)
 	if err != nil {
 		return err
 	}
-	added, err := g.storeAnswer(s.opts.History, series)
+	added, err := g.storeAnswer(s.opts.History, series, s.opts.CoreSpeed())
 	if added > 0 {
 		s.opts.Relearn(g.VM)
 		s.opts.Logger.Info("VM history fetched", "vm", g.VM, "from", host, "points", added)

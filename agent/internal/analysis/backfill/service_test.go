@@ -54,7 +54,7 @@ func TestAnswerOnlyRaisesTheGapUpToTheSizeOfTheVM(t *testing.T) {
 	}{{2, 2, 12}, {2, 2, 0}, {0, 2, 0}, {500, 4.4, 12}} {
 		addDemand(t, peer, span{"other", all.From, all.To}, c.offered)
 		series, errRead := vms.ReadPast(peer, "other", now)
-		added, errFill := g.storeAnswer(own, series)
+		added, errFill := g.storeAnswer(own, series, 0)
 		points, err := all.readPoints(own, history.CPUDemand)
 		if err := errors.Join(errRead, errFill, err); err != nil || added != c.added || len(points) != 24 {
 			t.Fatalf("%+v: %d points added, %d in all, %v", c, added, len(points), err)
@@ -89,7 +89,7 @@ func TestRequestsAreLimited(t *testing.T) {
 	store := openStore(t)
 	countCalls := func(err error, rounds int) int {
 		m := &countingMesh{err: err}
-		s := New(Options{Mesh: m, History: store, Logger: slog.New(slog.DiscardHandler),
+		s := New(Options{Mesh: m, CoreSpeed: func() float64 { return 0 }, History: store, Logger: slog.New(slog.DiscardHandler),
 			ListVMs:       func() []vms.VM { return []vms.VM{{Domain: web}} },
 			ListLivePeers: func() []hosts.Host { return members }})
 		for range rounds {
