@@ -1445,6 +1445,29 @@ paths:
           description: OK
       summary: The host’s VMs
       x-access: peers
+  /v1/vms/{vm}/deletion:
+    get:
+      operationId: guestDeletion
+      parameters:
+      - description: The guest's ID
+        in: path
+        name: vm
+        required: true
+        schema:
+          type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/GuestDeletion'
+          description: OK
+        "404":
+          $ref: '#/components/responses/Error'
+        "409":
+          $ref: '#/components/responses/Error'
+      summary: Whether a guest that ran on this host was deleted on purpose
+      x-access: readers
   /v1/vms/{vm}/destinations:
     get:
       operationId: destinations
@@ -3037,6 +3060,21 @@ components:
       - memory_mib
       - mib_per_day
       - full_at
+      type: object
+    GuestDeletion:
+      description: GuestDeletion says whether a guest that ran on a host was deleted on purpose.
+      properties:
+        deleted:
+          description: deleted is false if the agent has no evidence of that.
+          type: boolean
+        ended_ago_s:
+          description: ended_ago_s is how long ago it stopped running on this host.
+          type: number
+        was_transient:
+          description: was_transient is true if stopping it was enough to delete it.
+          type: boolean
+      required:
+      - deleted
       type: object
     Handover:
       description: Handover says what the maintenance mode of the platform's HA manager would do after a drain.

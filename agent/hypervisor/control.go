@@ -194,7 +194,17 @@ func (d *Libvirt) RestorePause(ctx context.Context, id string) error {
 
 // Stop kills a domain and keeps its definition.
 func (d *Libvirt) Stop(ctx context.Context, id string) error {
-	return d.changeDomain(ctx, id, "stop", (*libvirt.Domain).Destroy)
+	return d.changeDomain(ctx, id, "stop", func(dom *libvirt.Domain) error { return d.killDomain(id, dom) })
+}
+
+// killDomain ends a domain so that its event does not pass for an operator's shutdown.
+func (d *Libvirt) killDomain(id string, dom *libvirt.Domain) error {
+	d.killed.Store(id, nil)
+	err := dom.Destroy()
+	if err != nil {
+		d.killed.Delete(id)
+	}
+	return err
 }
 
 // Destroy kills a domain and removes its definition from this host. After an error it
@@ -210,7 +220,7 @@ func (d *Libvirt) Destroy(ctx context.Context, id string) error {
 			return err
 		}
 		if active {
-			if err := dom.Destroy(); err != nil {
+			if err := d.killDomain(id, dom); err != nil {
 				return err
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"headroom/agent/internal/support/ceph"
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/internal/support/keylock"
+	"headroom/agent/platform"
 )
 
 // DefaultLogDir is where libvirt writes QEMU's logs.
@@ -66,6 +67,7 @@ type Libvirt struct {
 	completed                         mailbox[libvirt.DomainJobInfo] // jobs with their measurements
 	passes                            mailbox[uint64]                // that have begun
 	stopped                           mailbox[struct{}]              // domains whose last pages are copied
+	killed                            sync.Map                       // IDs of the domains that this driver has killed, until their event
 	stop                              context.CancelFunc
 	closeOnce                         sync.Once
 	wg                                sync.WaitGroup
@@ -214,6 +216,13 @@ func (d *Libvirt) onLifecycleEvent(_ *libvirt.Connect, dom *libvirt.Domain, ev *
 		out.Detail = ReasonMigrated
 		if out.Kind == EventSuspended {
 			d.stopped.deliver(out.ID, struct{}{})
+		}
+	}
+	if out.Kind == EventStopped {
+		_, isOwnKill := d.killed.LoadAndDelete(out.ID)
+		isOnPurpose := ev.Detail == int(libvirt.DOMAIN_EVENT_STOPPED_SHUTDOWN) || ev.Detail == int(libvirt.DOMAIN_EVENT_STOPPED_DESTROYED)
+		if isOnPurpose && !isOwnKill {
+			out.Detail = platform.ReasonShutdown
 		}
 	}
 	d.events.Emit(out)

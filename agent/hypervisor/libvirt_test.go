@@ -172,7 +172,7 @@ func TestDestroyEndsAndUndefinesAndTellsSo(t *testing.T) {
 	await(t, "the events of the end", 5*time.Second, func() bool {
 		select {
 		case ev := <-d.Events():
-			if ev.ID != dom.ID || ev.Name != "test" || ev.At.IsZero() {
+			if ev.ID != dom.ID || ev.Name != "test" || ev.At.IsZero() || ev.Detail != "" {
 				t.Errorf("event %+v", ev)
 			}
 			seen[ev.Kind] = true
@@ -184,6 +184,36 @@ func TestDestroyEndsAndUndefinesAndTellsSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitTestDomain(t)
+}
+
+func TestEventTellsAnOperatorsStop(t *testing.T) {
+	d, dom := testDriver(t)
+	skipEarlierEvents(t, d)
+	operator, err := libvirt.NewConnect("test:///default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer operator.Close()
+	handle, err := operator.LookupDomainByUUIDString(dom.ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(handle.Destroy(), handle.Create(), handle.Free()); err != nil {
+		t.Fatal(err)
+	}
+	details := map[hypervisor.EventKind]string{}
+	await(t, "the events of the restart", 30*time.Second, func() bool {
+		select {
+		case ev := <-d.Events():
+			details[ev.Kind] = ev.Detail
+			return ev.Kind == hypervisor.EventStarted
+		default:
+			return false
+		}
+	})
+	if details[hypervisor.EventStopped] != "shutdown" {
+		t.Errorf("the events are %q", details)
+	}
 }
 
 func TestHostIsDescribed(t *testing.T) {

@@ -245,6 +245,8 @@ func (m *Manager) queryLocal(ctx context.Context, vm negotiate.VMID, query uint6
 		return state(negotiate.LocalUnknown)
 	case ok && isOffline:
 		return state(negotiate.LocalRunning)
+	case !ok && !isOffline && m.opts.WasShutDown != nil && m.opts.WasShutDown(vm): // deleted during the copy, so not lost
+		return task{vm: vm, source: negotiate.LocalState{VM: vm, Query: query, State: negotiate.LocalMigrated, IsShutDown: true}}
 	case !ok, !dom.State.Live() && dom.Reason == hypervisor.ReasonMigrated:
 		return state(negotiate.LocalMigrated)
 	case !dom.State.Live():

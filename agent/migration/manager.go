@@ -75,6 +75,8 @@ type Options struct {
 	// IsStandby reports whether this host has a definition of a VM that runs elsewhere. nil:
 	// it has none.
 	IsStandby func(negotiate.VMID) bool
+	// WasShutDown reports whether a VM that is no longer defined was stopped on purpose. It may be nil.
+	WasShutDown func(negotiate.VMID) bool
 	// AnnounceCancellation tells a destination that the end of a lease was no failure. It may be nil.
 	AnnounceCancellation func(ctx context.Context, to negotiate.HostID, vm negotiate.VMID)
 	// Notify gets each change. It is called by Run and must not block.

@@ -72,7 +72,7 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 		"time after the command in which a reboot may begin that systemd has not scheduled")
 	f.BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "maintain a host although the quorum seems to need its vote, as with corosync's two_node")
 	f.BoolVar(&c.ignoreStorage, "ignore-storage", false, "maintain a host although guests may depend on storage that it serves")
-	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be repeated")
+	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be a pattern such as 'ci-*', and be repeated")
 	f.StringSliceVar(&c.skipped, "skip", nil, "neither maintain this `host` nor wait for it; may be repeated")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the order, migrations, duration, obstacles and best start time; runs only --if and --check")
 	f.BoolVar(&c.abort, "abort", false, "end the unfinished run: undo its drain, run --after, and bring the VMs back")

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -28,12 +30,22 @@ type VMRecord struct {
 	ID          string `json:"id"`
 	Name        string `json:"name"`
 	IsContainer bool   `json:"is_container,omitempty"`
+	// SeenAt is when it was last listed as running.
+	SeenAt time.Time `json:"seen_at,omitzero"`
 	// isHeld is true if a job keeps it paused. It may be a shut-off VM that has a process only for its backup.
 	isHeld bool
 }
 
 func (vm VMRecord) isIn(namesOrIDs []string) bool {
 	return slices.Contains(namesOrIDs, vm.Name) || slices.Contains(namesOrIDs, vm.ID)
+}
+
+// matchesAny is isIn that also takes shell patterns for names.
+func (vm VMRecord) matchesAny(patterns []string) bool {
+	return vm.isIn(patterns) || slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, _ := path.Match(pattern, vm.Name) // a malformed pattern is a plain name
+		return matches
+	})
 }
 
 // isAmong also finds a container by its name, if one of the two records is from an agent that knows no ID for it.
@@ -84,15 +96,25 @@ func listContainers(others *api.OtherGuests) (names []string) {
 // recordVMs adds the VMs that run on a host now to its record.
 func (c *Conductor) recordVMs(ctx context.Context, h *HostRecord) error {
 	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
+	h.noteSeen(running)
 	added := slices.DeleteFunc(running, func(vm VMRecord) bool { return vm.isHeld || vm.isAmong(h.VMs) })
 	if err != nil || len(added) == 0 {
 		return err
 	}
-	if len(h.VMs)+len(added) > maxRecordedVMs {
+	if len(h.VMs)+len(h.Deleted)+len(added) > maxRecordedVMs {
 		return newStop(Blocked, "it lists more than %d VMs", maxRecordedVMs)
 	}
 	h.VMs = append(h.VMs, added...)
+	h.noteSeen(added)
 	return c.saveRecord()
+}
+
+func (h *HostRecord) noteSeen(running []VMRecord) {
+	for i := range h.VMs {
+		if h.VMs[i].isAmong(running) {
+			h.VMs[i].SeenAt = time.Now()
+		}
+	}
 }
 
 // census accounts for the VMs of one host during one wait.
@@ -104,7 +126,7 @@ type census struct {
 }
 
 func (c *Conductor) newCensus(h *HostRecord, excused []string) *census {
-	return &census{conductor: c, host: h, excused: slices.Concat(excused, c.AllowedStopped)}
+	return &census{conductor: c, host: h, excused: excused}
 }
 
 // checkVMsRun asks every host for its VMs, and fails unless each recorded one runs somewhere.
@@ -113,9 +135,11 @@ func (s *census) checkVMsRun(ctx context.Context) error {
 	if unanswered == nil {
 		s.forgetShutDown(found)
 	}
+	s.host.noteSeen(found.running)
+	s.forgetDeleted(ctx, found)
 	var missing []string
 	for _, vm := range s.host.VMs {
-		if !vm.isAmong(found.running) && !vm.isIn(s.excused) {
+		if !vm.isAmong(found.running) && !vm.isIn(s.excused) && !vm.matchesAny(s.conductor.AllowedStopped) {
 			missing = append(missing, vm.Name)
 		}
 	}
@@ -146,8 +170,39 @@ func (s *census) forgetShutDown(found guests) {
 	})
 }
 
+// forgetDeleted stops looking for the VMs that their owners have deleted.
+func (s *census) forgetDeleted(ctx context.Context, found guests) {
+	s.host.VMs = slices.DeleteFunc(s.host.VMs, func(vm VMRecord) bool {
+		_, isShutOff := found.wasShutDown[vm.Name]
+		isDefined := isShutOff && !vm.IsContainer // a manager's list of containers can be minutes old
+		if vm.ID == "" || isDefined || vm.isAmong(found.running) || !s.isDeleted(ctx, vm, found.hosts) {
+			return false
+		}
+		s.conductor.report(s.host.Name, vm.Name+" has been deleted")
+		s.host.Deleted = append(s.host.Deleted, vm.ID)
+		s.host.Strays = slices.DeleteFunc(s.host.Strays, func(stray VMRecord) bool { return stray.ID == vm.ID })
+		return true
+	})
+}
+
+// isDeleted asks some hosts for evidence of a deletion. An older agent has none.
+func (s *census) isDeleted(ctx context.Context, vm VMRecord, hosts []api.Member) bool {
+	var isDeleted atomic.Bool
+	s.conductor.askEach(hosts, func(_ api.Member, client *api.Client) error {
+		deletion, err := client.GuestDeletion(ctx, vm.ID)
+		hasRunSince := deletion.EndedAgoS > time.Since(vm.SeenAt).Seconds()+missingTime.Seconds()
+		mustRunAgain := deletion.WasTransient && vm.isIn(s.host.Staying) // Options.Before has only stopped it
+		if err == nil && deletion.IsDeleted && !hasRunSince && !mustRunAgain {
+			isDeleted.Store(true)
+		}
+		return err
+	})
+	return isDeleted.Load()
+}
+
 // guests are those of the whole cluster.
 type guests struct {
+	hosts   []api.Member // that have answered
 	running []VMRecord
 	// wasShutDown is true for a name if all hosts that define it say so.
 	wasShutDown map[string]bool
@@ -166,6 +221,7 @@ func (c *Conductor) findGuests(ctx context.Context) (guests, error) {
 		vms, err := listGuests(ctx, client, status.Drain.Others)
 		mu.Lock()
 		defer mu.Unlock()
+		found.hosts = append(found.hosts, m)
 		found.running = append(found.running, vms...)
 		for _, guest := range cmp.Or(status.Drain.Others, &api.OtherGuests{}).ShutOff {
 			earlier, isKnown := found.wasShutDown[guest.Name]

@@ -227,7 +227,7 @@ func (c *Conductor) awaitOtherReturns(ctx context.Context, h *HostRecord) {
 		running, _ := listRunningVMs(ctx, c.clientOf(h.Name)) // without a list, all are away
 		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool {
 			isNamedByReturn := len(h.Away) > 0 && !vm.isIn(h.Staying)
-			return vm.isAmong(running) || vm.isIn(c.AllowedStopped) || isNamedByReturn
+			return vm.isAmong(running) || vm.matchesAny(c.AllowedStopped) || isNamedByReturn
 		})
 		h.Strays = slices.DeleteFunc(slices.Clone(away), func(vm VMRecord) bool { return c.record.findHome(vm) != h.Name })
 		if progress.HasAdvanced(ctx, len(away)) {

@@ -65,7 +65,7 @@ func (c *Conductor) returnVMs(ctx context.Context, h *HostRecord) error {
 			if vm.State == api.ReturnMoves { // or another VM leaves this host to free capacity for it
 				sources = []*api.Client{c.clientOf(vm.Host), client}
 			}
-			if vm.State != api.ReturnDone {
+			if vm.State != api.ReturnDone && !slices.Contains(h.Deleted, vm.VM) {
 				h.Away = append(h.Away, fmt.Sprintf("%s is on %s (%s)", vm.Name, vm.Host, cmp.Or(vm.Reason, string(vm.State))))
 			}
 		}

@@ -48,7 +48,7 @@ type Options struct {
 	IgnoresStorage bool
 	// HasQuorum answers for an agent that is too old to check the quorum itself; nil: no platform has one.
 	HasQuorum func(platform string) bool
-	// AllowedStopped are the names or IDs of VMs that need not run any more.
+	// AllowedStopped are the names, IDs or shell patterns of VMs that need not run any more.
 	AllowedStopped []string
 	// IsLocal reports whether a host is the machine that conducts the run; nil: none is.
 	IsLocal func(*api.Status) bool
@@ -88,6 +88,8 @@ type HostRecord struct {
 	Away []string `json:"away,omitempty"`
 	// Strays have left it by other means than its drain, and were not back when the run went on.
 	Strays []VMRecord `json:"strays,omitempty"`
+	// Deleted are the IDs of former VMs that their owners have deleted.
+	Deleted []string `json:"deleted,omitempty"`
 }
 
 func (h *HostRecord) target() Target {

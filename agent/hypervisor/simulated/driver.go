@@ -178,21 +178,38 @@ func (d *Driver) Stop(ctx context.Context, id string) error { return d.Destroy(c
 // Destroy ends a VM, and a migration of it.
 func (d *Driver) Destroy(_ context.Context, id string) error {
 	return d.updateVM(id, func(h *host, v *vm) error {
-		for _, m := range slices.Clone(d.w.migrations) {
-			switch v {
-			case m.vm:
-				d.w.advance(m, libvirtmodel.SourceDied)
-			case m.copy:
-				d.w.advance(m, libvirtmodel.CopyDied)
-			default:
-				continue
-			}
-			d.w.failMigration(m, errors.New("the VM was destroyed (simulated)"))
-			return nil
-		}
-		h.showProcess(v, libvirtmodel.None, "")
+		d.w.killVM(h, v)
 		return nil
 	})
+}
+
+// DeleteVM stops and undefines a VM where it runs, as its owner would. It reports false if it runs nowhere.
+func (w *World) DeleteVM(id string) (isDeleted bool) {
+	w.forEachVM(id, func(h *host, v *vm) {
+		if v.dom.State == hypervisor.Running {
+			v.isShutDown, isDeleted = true, true
+			w.killVM(h, v)
+			h.emitEvent(hypervisor.EventUndefined, v.dom)
+		}
+	})
+	return isDeleted
+}
+
+// killVM ends a process, and its migration; w.mu is held.
+func (w *World) killVM(h *host, v *vm) {
+	for _, m := range slices.Clone(w.migrations) {
+		switch v {
+		case m.vm:
+			w.advance(m, libvirtmodel.SourceDied)
+		case m.copy:
+			w.advance(m, libvirtmodel.CopyDied)
+		default:
+			continue
+		}
+		w.failMigration(m, errors.New("the VM was destroyed (simulated)"))
+		return
+	}
+	h.showProcess(v, libvirtmodel.None, "")
 }
 
 // DirtyRate returns how fast the VM writes to its memory, in bytes/s.

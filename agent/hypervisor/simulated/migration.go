@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/libvirtmodel"
+	"headroom/agent/platform"
 	"headroom/internal/hostmodel"
 )
 
@@ -91,6 +92,9 @@ func (w *World) advance(m *migration, ev libvirtmodel.Event) {
 func (h *host) showProcess(v *vm, p libvirtmodel.Process, pauseReason string) {
 	switch p {
 	case libvirtmodel.None:
+		if v.isShutDown {
+			v.dom.Reason = platform.ReasonShutdown
+		}
 		h.removeVM(v.dom.ID)
 		h.emitEvent(hypervisor.EventStopped, v.dom)
 	case libvirtmodel.Incoming:

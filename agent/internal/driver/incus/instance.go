@@ -168,7 +168,8 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 }
 
 func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
-	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(), Persistent: true, Migratable: true,
+	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(),
+		Persistent: !in.IsEphemeral, Migratable: true,
 		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.domainReference())}
 	if dom.State.Live() && in.Type == "container" {
 		dom.Container = &platform.Container{CgroupDir: payloadCgroups + in.fullName()}

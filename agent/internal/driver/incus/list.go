@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/local"
 	"headroom/agent/internal/support/keylock"
 	"headroom/agent/platform"
@@ -27,6 +28,8 @@ const (
 	// calmCalls is how many instances are asked about in place of one list.
 	calmCalls     = 2
 	tracesTimeout = 2 * time.Second
+
+	allInstancesPath = "/1.0/instances?recursion=1&all-projects=true"
 )
 
 // listing is the instances of this host, and what is being done in the cluster.
@@ -130,7 +133,7 @@ func (m *Manager) readList(ctx context.Context, c *cluster) (l listing, err erro
 
 // readInstances asks the cluster for all instances of this member.
 func (m *Manager) readInstances(ctx context.Context, c *cluster) ([]instance, error) {
-	path := "/1.0/instances?recursion=1&all-projects=true"
+	path := allInstancesPath
 	if c.server.Environment.IsClustered {
 		path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
 	}
@@ -178,4 +181,14 @@ func (m *Manager) listOtherGuests(c *cluster, found []platform.OtherGuest) (out 
 		}
 	}
 	return out
+}
+
+// IsDeleted looks for the guest's UUID in the whole cluster, since it may have another name by now.
+func (m *Manager) IsDeleted(ctx context.Context, guest driver.EndedGuest) (bool, error) {
+	all, err := getFromAPI[[]instance](ctx, m, allInstancesPath)
+	mayBeGuest := func(in instance) bool {
+		isUnreachable := idOf(&in) == "" // the list has only the names of an offline member's instances
+		return idOf(&in) == guest.ID || isUnreachable && in.domainReference() == guest.Reference
+	}
+	return err == nil && !slices.ContainsFunc(all, mayBeGuest), err
 }

@@ -76,6 +76,7 @@ type Driver struct {
 	decided chan struct{}
 
 	definitions atomic.Pointer[definitions]
+	ended       driver.EndedGuests
 	// usesOldImage has the VMs that warnOfOldImages has seen the last time.
 	usesOldImage map[string]bool
 }
@@ -98,7 +99,7 @@ func (d *Driver) managerOptions() migration.Options {
 		Self: a.ID, Hypervisor: d.hv, Journal: a.Journal,
 		HostName: a.Cluster.HostName, Post: a.Cluster.SendMessage, OpenRoute: d.openRoute,
 		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: d.notify, AnnounceCancellation: a.Cluster.AnnounceCancellation,
-		MigrateOffline: d.migrateOffline, Staging: d.findStaging(),
+		MigrateOffline: d.migrateOffline, Staging: d.findStaging(), WasShutDown: d.wasShutDown,
 		Now: time.Now, Since: func() time.Duration { return time.Since(started) }, Random: rand.Uint64,
 		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: max(a.Policy().MaxIncoming, a.Policy().MaxDrainIncoming)},
 		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,

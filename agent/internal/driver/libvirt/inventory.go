@@ -105,6 +105,7 @@ func (d *Driver) handleEvents(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case ev := <-d.hv.Events():
+			d.trackShutdowns(ev)
 			d.HandleEvent(ev)
 			if ev.Kind == platform.EventStopped && ev.Detail == platform.ReasonMigrated && d.agent.NoteMigratedAway != nil {
 				d.agent.NoteMigratedAway(planner.VMID(ev.ID))

@@ -34,6 +34,7 @@ type Driver struct {
 	// work takes what Run is to do on a goroutine of its own.
 	work     chan func(context.Context)
 	vanished chan sighting // VMs that others may have moved away
+	ended    driver.EndedGuests
 	info     atomic.Pointer[platform.HostInfo]
 	underWay atomic.Pointer[underWay]
 

@@ -57,6 +57,8 @@ type Manager interface {
 	FollowMigration(ctx context.Context, o Request) (Place, error)
 	// CancelMigration ends the task of a Copy that has CanCancel.
 	CancelMigration(ctx context.Context, o Request, task string) error
+	// IsDeleted reports whether a guest that has ended on this node is known to exist nowhere in the cluster.
+	IsDeleted(ctx context.Context, guest driver.EndedGuest) (bool, error)
 
 	// Diagnose checks what the driver needs, for `headroom doctor`.
 	Diagnose(ctx context.Context) []platform.Finding

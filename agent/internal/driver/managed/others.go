@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -26,6 +27,7 @@ type sighting struct {
 	vm              planner.VMID
 	name, reference string
 	method          planner.Method
+	isTransient     bool
 	// appeared is when it came without a lease; zero if it did not, or once its last host is known.
 	appeared time.Time
 }
@@ -51,6 +53,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 		}
 		if wasHere {
 			s.name, s.reference = dom.Name, dom.Reference
+			s.isTransient = !dom.Persistent
 			if dom.IsContainer() {
 				s.method = planner.MethodRestart
 			}
@@ -64,6 +67,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 		case d.records[vm].Departure != nil: // it counts as another's move unless this one succeeds
 			seen[vm] = s
 		default:
+			d.ended.Add(driver.EndedGuest{ID: string(vm), Reference: s.reference, At: time.Now(), IsTransient: s.isTransient})
 			select {
 			case d.vanished <- s:
 			default:
@@ -75,9 +79,24 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	return domains, nil
 }
 
+var _ driver.DeletionFinder = (*Driver)(nil)
+
+// FindDeletion asks the manager about a guest that has run here. A crash leaves its definition, unless it is transient.
+func (d *Driver) FindDeletion(ctx context.Context, id string) (api.GuestDeletion, error) {
+	guest, ok := d.ended.Find(id)
+	if !ok {
+		return api.GuestDeletion{}, driver.ErrNotEnded
+	}
+	if isDeleted, err := d.manager.IsDeleted(ctx, guest); err != nil || !isDeleted {
+		return api.GuestDeletion{}, err
+	}
+	return guest.DescribeDeletion(), nil
+}
+
 // noteAppeared ends the lease of a VM that runs here now. One that has come back without a lease is
 // left alone for a time: whoever moved it back would do so again. The caller holds d.mu.
 func (d *Driver) noteAppeared(vm planner.VMID, name string) sighting {
+	d.ended.Forget(string(vm))
 	r, now := d.records[vm], time.Now()
 	if r.Arrival != nil {
 		d.closeArrival(vm, r.Arrival.Lease, negotiate.DestOwned, "")
