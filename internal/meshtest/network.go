@@ -4,8 +4,10 @@ package meshtest
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +17,9 @@ import (
 // reapTime is how long gossip lists a host that has left or failed.
 const reapTime = 24 * time.Hour
 
+// maxBody is the limit of package mesh for a request, and for an answer.
+const maxBody = 256 << 10
+
 // Network connects nodes. The zero value is empty, and loses nothing. It is safe for concurrent use.
 type Network struct {
 	mu        sync.Mutex // also guards the nodes
@@ -22,6 +27,7 @@ type Network struct {
 	loss      float64
 	intercept Interceptor
 	calls     map[string]int
+	oversized []string
 }
 
 // Call is one request between two nodes.
@@ -62,7 +68,28 @@ func (w *Network) TakeCalls() (calls map[string]int) {
 	return calls
 }
 
+// ListOversized returns the methods of which a request or an answer was too large.
+func (w *Network) ListOversized() (methods []string) {
+	w.locked(func() { methods = slices.Clone(w.oversized) })
+	return methods
+}
+
+func (w *Network) checkSize(method, what string, body []byte) error {
+	if len(body) <= maxBody {
+		return nil
+	}
+	w.locked(func() {
+		if !slices.Contains(w.oversized, method) {
+			w.oversized = append(w.oversized, method)
+		}
+	})
+	return fmt.Errorf("%s of %d bytes, at most %d", what, len(body), maxBody)
+}
+
 func (w *Network) send(ctx context.Context, from *Node, call Call) ([]byte, error) {
+	if err := w.checkSize(call.Method, "request", call.Body); err != nil {
+		return nil, err
+	}
 	var intercept Interceptor
 	w.locked(func() {
 		if w.calls == nil {
@@ -98,6 +125,9 @@ func (w *Network) deliver(ctx context.Context, from *Node, call Call) ([]byte, e
 		return nil, &mesh.RemoteError{Code: http.StatusNotFound}
 	}
 	answer, err := handle(ctx, call.From, call.Body)
+	if err == nil {
+		err = w.checkSize(call.Method, "answer", answer)
+	}
 	if rand.Float64() < loss/2 {
 		return nil, mesh.ErrUnreachable
 	}

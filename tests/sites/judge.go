@@ -73,6 +73,8 @@ type judge struct {
 	movesDisks bool
 	// previewedAt is the time of the latest dry run that a drain is compared with.
 	previewedAt time.Time
+	// deleted has the runners that no longer exist.
+	deleted []string
 }
 
 func (j *judge) report(f Fault, format string, args ...any) {

@@ -29,6 +29,7 @@ func Play(t *testing.T, s Scenario) (result Result) {
 		}
 		site.WarmUp()
 		for _, step := range s.Steps {
+			j.replaceRunners(j.Hosts...)
 			j.awaitCalm()
 			j.playStep(step)
 		}
@@ -72,6 +73,8 @@ func (j *judge) playStep(step Step) {
 		j.playDrainOfAll(h)
 	case DrainInFlood:
 		j.playDrainInFlood(h)
+	case DrainInChurn:
+		j.returnAfter(func() { j.playDrainInChurn(h) }, h)
 	case Place:
 		j.playPlace(h, step)
 	case StopAgent:
@@ -189,7 +192,7 @@ func (j *judge) returnAfter(drain func(), hosts ...*Host) {
 	j.checkAffinity()
 	for _, b := range homes {
 		for _, vm := range b.vms {
-			if at := j.Where(vm.Name); at != b.Name && slices.Contains(hosts, b.Host) {
+			if at := j.Where(vm.Name); at != b.Name && slices.Contains(hosts, b.Host) && !slices.Contains(j.deleted, vm.Name) {
 				j.report(NotHome, "%s began on %s and runs on %s; the returns said %s", vm.Name, b.Name, at, formatJSON(answers))
 			}
 		}

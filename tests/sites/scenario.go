@@ -60,6 +60,8 @@ type VMSpec struct {
 	Workload *hostmodel.Workload
 	// MovesDisks is the consent to copy its local disk. IsPrelaunch starts it paused, as the backup of a shut-off VM does.
 	MovesDisks, IsPrelaunch bool
+	// IsRunner lets [Play] delete it, and create another like it.
+	IsRunner bool
 }
 
 // DiskGiB returns the size of the VM's local disk; 0: it has none.
@@ -85,6 +87,7 @@ const (
 	DrainCancelled Action = "drain cancelled" // Step.Host; the operator cancels a migration, and later drains again
 	DrainAll       Action = "drain all"       // Step.Host, with --with-disks and --offline
 	DrainInFlood   Action = "drain in flood"  // Step.Host, after a manual migration, while traffic fills the uplinks
+	DrainInChurn   Action = "drain in churn"  // Step.Host, while runners are deleted and created
 	Place          Action = "place"           // Step.Count VMs like Step.VM, which then start
 	StopAgent      Action = "stop agent"      // of Step.Host, for some minutes
 	DrainEach      Action = "drain each"      // host in turn

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -102,6 +103,9 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 				h.StopAgent()
 			}
 			time.Sleep(2 * time.Minute) // for the timers of their connections
+			if methods := s.network.ListOversized(); len(methods) > 0 {
+				t.Errorf("messages of %v are too large for the mesh", methods)
+			}
 		}()
 		fn(s)
 	})
@@ -298,8 +302,10 @@ func (s *Site) DescribeLayout() string {
 // ListMigrations returns the migrations that the hosts with an agent have begun, the earliest first.
 func (s *Site) ListMigrations() (all []api.Migration) {
 	for _, h := range s.Hosts {
-		if h.stop != nil {
-			all = append(all, Ask[api.List[api.Migration]](h, "GET /migrations?limit=1000", nil).Items...)
+		for query, hasMore := "", h.stop != nil; hasMore; {
+			page := Ask[api.List[api.Migration]](h, "GET /migrations?limit=1000"+query, nil)
+			all = append(all, page.Items...)
+			query, hasMore = "&cursor="+url.QueryEscape(page.Next), page.Next != ""
 		}
 	}
 	all = slices.DeleteFunc(all, func(m api.Migration) bool { return m.Role != "source" })
