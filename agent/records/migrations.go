@@ -2,10 +2,10 @@ package records
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -173,7 +173,7 @@ func (l *Migrations) add(u migration.Update, now time.Time, vmName string) *Migr
 		*m = e
 		delete(l.expected, u.VM)
 	}
-	m.ID = string(u.VM)[:min(8, len(u.VM))] + "-" + strconv.FormatUint(uint64(u.Attempt), 10) + "-" + string(u.Role)[:1]
+	m.ID = newMigrationID(u)
 	m.VM, m.Attempt, m.Role, m.Started = string(u.VM), uint64(u.Attempt), string(u.Role), now
 	if m.VMName == "" {
 		m.VMName = vmName
@@ -186,6 +186,12 @@ func (l *Migrations) add(u migration.Update, now time.Time, vmName string) *Migr
 		l.list = l.list[len(l.list)-MaxMigrations:]
 	}
 	return m
+}
+
+// newMigrationID returns the key of a record in the store. It is short, and depends on the VM's whole ID.
+func newMigrationID(u migration.Update) string {
+	digest := sha256.Sum256([]byte(u.VM))
+	return fmt.Sprintf("%x-%d-%.1s", digest[:8], u.Attempt, u.Role)
 }
 
 // findMigration returns the record of one host's part in an attempt, or nil. The caller holds

@@ -3,6 +3,7 @@ package records
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"headroom/agent/api"
@@ -155,4 +156,18 @@ func TestMigrationOfAnEarlierAgentGetsAName(t *testing.T) {
 	if m := l.Update(u, Names{Self: "a", Peer: "b"}); m.VMName != "web" {
 		t.Errorf("the lost VM is called %q, want web", m.VMName)
 	}
+}
+
+// Provisioning tools number their UUIDs. With one ID, the record of one VM would replace that of the other.
+func TestVMsWithSimilarIDsKeepTheirMigrations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &historytest.Store{}
+		l := mustLoadMigrations(t, store)
+		for _, vm := range []planner.VMID{"00000000-0000-0000-0000-000000000101", "00000000-0000-0000-0000-000000000102"} {
+			l.Update(migration.Update{VM: vm, Attempt: 1, Role: migration.RoleSource}, Names{})
+		}
+		if list := mustLoadMigrations(t, store).Latest(); len(list) != 2 || list[0].ID == list[1].ID {
+			t.Errorf("after a restart, the migrations are %+v", list)
+		}
+	})
 }
