@@ -3,6 +3,7 @@ package rolling
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -72,11 +73,12 @@ func listGuests(ctx context.Context, client *api.Client, others *api.OtherGuests
 	vms, err := client.Guests(ctx)
 	for _, vm := range vms {
 		if vm.State != "crashed" {
-			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name, IsContainer: vm.IsContainer, isHeld: vm.State == "paused" && vm.Busy != ""})
+			isHeld := vm.State == "paused" && vm.Busy != ""
+			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name, IsContainer: vm.IsContainer, SeenAt: time.Now(), isHeld: isHeld})
 		}
 	}
 	for _, name := range listContainers(others) {
-		if container := (VMRecord{Name: name, IsContainer: true}); !container.isAmong(running) {
+		if container := (VMRecord{Name: name, IsContainer: true, SeenAt: time.Now()}); !container.isAmong(running) {
 			running = append(running, container)
 		}
 	}
@@ -105,7 +107,6 @@ func (c *Conductor) recordVMs(ctx context.Context, h *HostRecord) error {
 		return newStop(Blocked, "it lists more than %d VMs", maxRecordedVMs)
 	}
 	h.VMs = append(h.VMs, added...)
-	h.noteSeen(added)
 	return c.saveRecord()
 }
 
@@ -119,10 +120,26 @@ func (h *HostRecord) noteSeen(running []VMRecord) {
 
 // census accounts for the VMs of one host during one wait.
 type census struct {
-	conductor    *Conductor
-	host         *HostRecord
-	excused      []string // names and IDs
-	missingSince time.Time
+	conductor *Conductor
+	host      *HostRecord
+	excused   []string // names and IDs
+	searches  map[vmKey]*search
+	// lackedList is true if a host did not list its VMs in the last check.
+	lackedList bool
+}
+
+// vmKey tells the records of a host apart. A container may have no ID.
+type vmKey struct{ id, name string }
+
+func (vm VMRecord) key() vmKey { return vmKey{vm.ID, vm.Name} }
+
+// search is the state of a VM that no host lists as running.
+type search struct {
+	began time.Time
+	// isOverdue is true after missingTime.
+	isOverdue bool
+	// unawareHosts have not seen the VM end. They are asked only once more, when it becomes overdue.
+	unawareHosts []string
 }
 
 func (c *Conductor) newCensus(h *HostRecord, excused []string) *census {
@@ -136,27 +153,48 @@ func (s *census) checkVMsRun(ctx context.Context) error {
 		s.forgetShutDown(found)
 	}
 	s.host.noteSeen(found.running)
+	s.updateSearches(found.running, unanswered != nil)
 	s.forgetDeleted(ctx, found)
 	var missing []string
+	isOverdue := false
 	for _, vm := range s.host.VMs {
-		if !vm.isAmong(found.running) && !vm.isIn(s.excused) && !vm.matchesAny(s.conductor.AllowedStopped) {
+		if search := s.searches[vm.key()]; search != nil && !vm.isIn(s.excused) && !vm.matchesAny(s.conductor.AllowedStopped) {
 			missing = append(missing, vm.Name)
+			isOverdue = isOverdue || search.isOverdue
 		}
 	}
 	if len(missing) == 0 {
-		s.missingSince = time.Time{}
 		return nil
 	}
 	names := strings.Join(missing, ", ")
 	if unanswered != nil { // starting a VM could then make it run twice
-		s.missingSince = time.Time{}
 		return fmt.Errorf("cannot find %s, because %w: bring that host back, or add --allow-stopped VM", names, unanswered)
 	}
-	s.missingSince = cmp.Or(s.missingSince, time.Now())
-	if time.Since(s.missingSince) < missingTime {
+	if !isOverdue {
 		return progressError{fmt.Errorf("looking for %s", names)}
 	}
 	return newStop(LostVM, "%s ran on %s, and now runs on no host", names, s.host.Name)
+}
+
+// updateSearches keeps one search for each VM that does not run. All begin anew when the lists are complete again.
+func (s *census) updateSearches(running []VMRecord, lacksList bool) {
+	earlier := s.searches
+	if s.lackedList && !lacksList {
+		earlier = nil
+	}
+	s.lackedList = lacksList
+	s.searches = map[vmKey]*search{}
+	for _, vm := range s.host.VMs {
+		if vm.isAmong(running) {
+			continue
+		}
+		current := cmp.Or(earlier[vm.key()], &search{began: time.Now()})
+		if !current.isOverdue && time.Since(current.began) >= missingTime {
+			current.isOverdue = true
+			current.unawareHosts = nil
+		}
+		s.searches[vm.key()] = current
+	}
 }
 
 // forgetShutDown stops looking for the VMs that their owners have shut down. Those that Options.Before may stop must run again.
@@ -187,8 +225,10 @@ func (s *census) forgetDeleted(ctx context.Context, found guests) {
 
 // isDeleted asks some hosts for evidence of a deletion. An older agent has none.
 func (s *census) isDeleted(ctx context.Context, vm VMRecord, hosts []api.Member) bool {
+	search := s.searches[vm.key()]
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(m api.Member) bool { return slices.Contains(search.unawareHosts, m.Name) })
 	var isDeleted atomic.Bool
-	s.conductor.askEach(hosts, func(_ api.Member, client *api.Client) error {
+	errs := s.conductor.askEach(hosts, func(_ api.Member, client *api.Client) error {
 		deletion, err := client.GuestDeletion(ctx, vm.ID)
 		hasRunSince := deletion.EndedAgoS > time.Since(vm.SeenAt).Seconds()+missingTime.Seconds()
 		mustRunAgain := deletion.WasTransient && vm.isIn(s.host.Staying) // Options.Before has only stopped it
@@ -197,6 +237,11 @@ func (s *census) isDeleted(ctx context.Context, vm VMRecord, hosts []api.Member)
 		}
 		return err
 	})
+	for i, err := range errs {
+		if errors.Is(err, api.ErrNotFound) {
+			search.unawareHosts = append(search.unawareHosts, hosts[i].Name)
+		}
+	}
 	return isDeleted.Load()
 }
 

@@ -8,10 +8,14 @@ import (
 	"net/http/httptest"
 	"path"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/tests/pipes"
 )
 
 // newCensusConductor returns a conductor whose only agent lists some guests and some other guests, both in JSON.
@@ -26,10 +30,12 @@ func newCensusConductor(t *testing.T, guests, others string) *Conductor {
 }
 
 func newConductorOfAgent(t *testing.T, answer http.HandlerFunc) *Conductor {
-	agent := httptest.NewServer(answer)
+	socket, pipe := pipes.Listen()
+	agent := &httptest.Server{Listener: socket, Config: &http.Server{Handler: answer}}
+	agent.Start()
 	t.Cleanup(agent.Close)
 	client := api.NewOperatorClient(api.Operator{}, func(ctx context.Context, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", agent.Listener.Addr().String())
+		return pipe.Transport.(*http.Transport).DialContext(ctx, "", "")
 	})
 	return &Conductor{Client: client, members: []api.Member{{Name: "hv0"}}}
 }
@@ -105,5 +111,71 @@ func TestCensusTellsADeletionFromALoss(t *testing.T) {
 		if err := conductor.newCensus(host, nil).checkVMsRun(t.Context()); (err == nil) != c.goesOn {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// vanishedVM says from which second on an agent no longer lists a VM, knows that it has ended, and that it is deleted.
+type vanishedVM struct{ unlisted, ended, deleted int }
+
+// pollCensus checks once a second, for two minutes or until the run stops. Until a second, the agent has no list.
+func pollCensus(t *testing.T, vms map[string]vanishedVM, allowed string, unknownUntil int) (stoppedAt, questions int) {
+	var asked atomic.Int64
+	began := time.Now()
+	conductor := newConductorOfAgent(t, func(w http.ResponseWriter, r *http.Request) {
+		second := int(time.Since(began).Seconds())
+		if path.Base(r.URL.Path) != "deletion" {
+			var listed []string
+			for id, vm := range vms {
+				if second < vm.unlisted {
+					listed = append(listed, fmt.Sprintf(`{"id":%q}`, id))
+				}
+			}
+			fmt.Fprintf(w, `{"hypervisor":{"connected":true},"drain":{"known":%t},"items":[%s]}`, second >= unknownUntil, strings.Join(listed, ","))
+			return
+		}
+		asked.Add(1)
+		if vm := vms[path.Base(path.Dir(r.URL.Path))]; second >= vm.ended {
+			fmt.Fprintf(w, `{"deleted":%t}`, second >= vm.deleted)
+		} else {
+			http.Error(w, `{"detail":"not found"}`, http.StatusNotFound)
+		}
+	})
+	conductor.Report = func(string, string) {}
+	conductor.AllowedStopped = []string{allowed}
+	host := &HostRecord{Name: "hv0"}
+	for id := range vms {
+		host.VMs = append(host.VMs, VMRecord{ID: id, Name: id, SeenAt: began})
+	}
+	census := conductor.newCensus(host, nil)
+	for second := range 120 {
+		if isStop(census.checkVMsRun(t.Context())) {
+			return second, int(asked.Load())
+		}
+		time.Sleep(time.Second)
+	}
+	return 0, int(asked.Load())
+}
+
+func TestCensusSearchesForEachVMByItself(t *testing.T) {
+	const never = 1000
+	lost := map[string]vanishedVM{"a": {0, never, never}}
+	for name, c := range map[string]struct {
+		vms                              map[string]vanishedVM
+		allowed                          string
+		unknownUntil, stopsAt, questions int
+	}{
+		"lost":                     {vms: lost, stopsAt: 45, questions: 2},
+		"allowed to stop":          {vms: lost, allowed: "a", questions: 2},
+		"a host answers late":      {vms: lost, unknownUntil: 60, stopsAt: 105, questions: 2},
+		"its end is noticed late":  {vms: map[string]vanishedVM{"a": {0, 5, 5}}, questions: 2},
+		"slow deletions in series": {vms: map[string]vanishedVM{"a": {0, 0, 30}, "b": {25, 25, 55}}, questions: 62},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				if stoppedAt, questions := pollCensus(t, c.vms, c.allowed, c.unknownUntil); stoppedAt != c.stopsAt || questions != c.questions {
+					t.Errorf("stopped at second %d after %d questions, want %d and %d", stoppedAt, questions, c.stopsAt, c.questions)
+				}
+			})
+		})
 	}
 }
