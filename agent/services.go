@@ -57,10 +57,11 @@ func (a *Agent) openServices() (err error) {
 		ReadDefinition: a.readDefinition,
 		WakeHost:       func(ctx context.Context, id planner.HostID) error { return a.power.WakeForPlace(ctx, id) },
 	})
+	deletions, _ := a.driver.(driver.DeletionFinder)
 	a.returner, err = returns.Open(returns.Options{
 		ID: a.opts.ID, Name: a.opts.Name, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
-		Notifier: notifier{a}, ListOffline: a.listOfflineGuests, StartMigration: a.startProbedMigration,
+		Notifier: notifier{a}, Deletions: deletions, ListOffline: a.listOfflineGuests, StartMigration: a.startProbedMigration,
 	})
 	if err != nil {
 		return err

@@ -115,3 +115,31 @@ func TestDrainInChurnOnUnequalCores(t *testing.T) {
 	}
 	checkScenario(t, s)
 }
+
+func TestReturnOmitsDeletedVMsAndListsLostOnes(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		s.Config.Planner.Strategy = "relieve"
+		home := s.AddHost(HostSpec{Name: "hv1", Cores: 16, GiB: 64, VMs: repeatVM("vm", 4, VMSpec{VCPUs: 2, GiB: 8, Cores: 0.2})})
+		s.AddHost(HostSpec{Name: "hv2", Cores: 16, GiB: 64})
+		s.WarmUp()
+		home.Drain(api.DrainRequest{})
+		s.World.DeleteVM("vm-000")
+		s.DestroyVM("vm-002")
+		time.Sleep(time.Minute)
+		Ask[api.Drain](home, "DELETE /drain", nil)
+		r := Ask[api.Return](home, "POST /drain/return", nil)
+		for ; r.Running; r = Ask[api.Return](home, "GET /drain/return", nil) {
+			time.Sleep(1700 * time.Millisecond)
+			if isCopied := s.World.Layout()["vm-001"] == "hv1"; isCopied {
+				s.World.DeleteVM("vm-001")
+			}
+		}
+		states := map[string]api.ReturnState{}
+		for _, vm := range r.VMs {
+			states[vm.Name] = vm.State
+		}
+		if len(r.VMs) != 2 || states["vm-002"] != api.ReturnStays || states["vm-003"] != api.ReturnDone {
+			s.T.Errorf("the return says %s", formatJSON(r))
+		}
+	})
+}

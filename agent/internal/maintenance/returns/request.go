@@ -151,17 +151,33 @@ func (s *Returner) Run(ctx context.Context) {
 			return
 		}
 		progress := time.Now()
-		for i, vm := range s.Return().VMs {
+		position := 0
+		for _, vm := range s.Return().VMs {
+			isDeleted := false
 			s.awaitReturn(ctx, &vm, &progress, func(a returnAnswer) {
-				r.mu.Lock()
-				defer r.mu.Unlock()
-				r.state.VMs[i].Host, r.state.VMs[i].State, r.state.VMs[i].Reason = vm.Host, a.State, a.Reason
+				isDeleted = a.IsDeleted
+				r.noteAnswer(position, vm.Host, a)
 			})
+			if !isDeleted {
+				position++
+			}
 		}
 		r.mu.Lock()
 		r.state.Running = false
 		r.mu.Unlock()
 	}
+}
+
+// noteAnswer updates the VM at a position of the list, or removes it if it was deleted.
+func (r *requests) noteAnswer(position int, host string, a returnAnswer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a.IsDeleted {
+		r.state.VMs = slices.Delete(r.state.VMs, position, position+1)
+		return
+	}
+	vm := &r.state.VMs[position]
+	vm.Host, vm.State, vm.Reason = host, a.State, a.Reason
 }
 
 // awaitReturn asks for a VM until it is here or stays away, and notes each answer. progress is when any
@@ -170,6 +186,10 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 	began := time.Now()
 	for isUnderWay := false; ctx.Err() == nil; {
 		a := s.askReturn(ctx, vm, isUnderWay)
+		if a.IsDeleted {
+			note(a)
+			return
+		}
 		if a.State == api.ReturnMoves {
 			*progress, isUnderWay = time.Now(), true
 		}

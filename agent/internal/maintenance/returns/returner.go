@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
@@ -38,6 +39,8 @@ type Options struct {
 	Surveyor     *survey.Surveyor
 	Reservations *reservations.Keeper
 	Notifier     view.Notifier
+	// Deletions is nil if the driver cannot tell a deleted guest from a lost one.
+	Deletions driver.DeletionFinder
 	// ListOffline describes a guest that cannot migrate live, or all of them if id is empty. It queries the platform.
 	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)
 	// StartMigration starts a migration to a host that has just been probed.

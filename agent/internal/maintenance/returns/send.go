@@ -61,6 +61,8 @@ type returnAnswer struct {
 	LacksCapacity bool `json:"lacks_room,omitempty"`
 	// IsGone is true if the host does not have the VM.
 	IsGone bool `json:"is_gone,omitempty"`
+	// IsDeleted is true if the host has evidence that the VM was deleted on purpose.
+	IsDeleted bool `json:"is_deleted,omitempty"`
 
 	to         string // the host that is advised
 	isArriving bool   // the home itself sees the VM arrive
@@ -101,7 +103,19 @@ func (s *Returner) ApproveReturnAs(home string, r api.ReturnApproval) error {
 // answerReturn sends a VM back to its home. That host is not trusted: the restrictions of planner.CauseReturn
 // and all rules hold.
 func (s *Returner) answerReturn(ctx context.Context, home planner.HostID, id planner.VMID) (returnAnswer, error) {
-	return s.sendHome(ctx, sendRequest{vm: id, home: home, asker: home})
+	answer, err := s.sendHome(ctx, sendRequest{vm: id, home: home, asker: home})
+	if isFinal := answer.State == api.ReturnStays || answer.State == api.ReturnAdvised; isFinal && s.isDeleted(ctx, id) {
+		return returnAnswer{State: api.ReturnStays, Reason: "it has been deleted", IsDeleted: true}, nil
+	}
+	return answer, err
+}
+
+func (s *Returner) isDeleted(ctx context.Context, id planner.VMID) bool {
+	if s.opts.Deletions == nil {
+		return false
+	}
+	deletion, err := s.opts.Deletions.FindDeletion(ctx, string(id))
+	return err == nil && deletion.IsDeleted
 }
 
 // sendHome starts the migration that is asked for, or says why it does not.
