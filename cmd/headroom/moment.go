@@ -71,10 +71,14 @@ func normalizeMoment(written string) string {
 
 // parseTimestamp reads "NOW", or a date and time with seconds or an offset.
 func parseTimestamp(text string, now time.Time) (time.Time, bool) {
-	for _, layout := range []string{"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04Z07:00", time.DateTime} {
+	for _, layout := range []string{"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04Z07:00"} {
 		if t, err := time.ParseInLocation(layout, strings.Replace(text, "T", " ", 1), now.Location()); err == nil {
 			return t, true
 		}
+	}
+	if wall, err := time.Parse(time.DateTime, strings.Replace(text, "T", " ", 1)); err == nil {
+		first, _ := resolveWallTime(wall, now.Location())
+		return first, true
 	}
 	return now, text == "NOW"
 }
@@ -112,22 +116,64 @@ func parseClock(text string) (c timeOfDay, ok bool) {
 // findDay returns a time of day on a date, today or tomorrow, or the first one after base: on a weekday, or on any
 // day if that is empty.
 func findDay(day string, c timeOfDay, now, base time.Time) (time.Time, bool) {
-	on := func(date time.Time, ahead int) time.Time {
-		return time.Date(date.Year(), date.Month(), date.Day()+ahead, c.hour, c.minute, c.second, 0, now.Location())
+	wallTimeOn := func(date time.Time) time.Time {
+		return time.Date(date.Year(), date.Month(), date.Day(), c.hour, c.minute, c.second, 0, time.UTC)
 	}
-	for _, layout := range []string{"2006-1-2", "2.1.2006"} {
-		if date, err := time.Parse(layout, day); err == nil {
-			return on(date, 0), true
-		}
-	}
-	if ahead, ok := map[string]int{"TODAY": 0, "TOMORROW": 1}[day]; ok {
-		return on(now, ahead), true
+	if date, ok := parseDate(day, now); ok {
+		first, _ := resolveWallTime(wallTimeOn(date), now.Location())
+		return first, true
 	}
 	for ahead := range 8 {
-		weekday := strings.ToUpper(base.AddDate(0, 0, ahead).Weekday().String())
-		if t := on(base, ahead); t.After(base) && strings.HasPrefix(weekday, day) {
-			return t, true
+		date := addDays(base, ahead)
+		if !strings.HasPrefix(strings.ToUpper(date.Weekday().String()), day) {
+			continue
+		}
+		first, last := resolveWallTime(wallTimeOn(date), now.Location())
+		if first.After(base) {
+			return first, true
+		}
+		if last.After(base) && last.After(now) {
+			return last, true
 		}
 	}
 	return time.Time{}, false
+}
+
+// parseDate reads a date, "TODAY" or "TOMORROW", and returns its start in UTC.
+func parseDate(day string, now time.Time) (time.Time, bool) {
+	for _, layout := range []string{"2006-1-2", "2.1.2006"} {
+		if date, err := time.Parse(layout, day); err == nil {
+			return date, true
+		}
+	}
+	ahead, ok := map[string]int{"TODAY": 0, "TOMORROW": 1}[day]
+	return addDays(now, ahead), ok
+}
+
+// addDays returns the start in UTC of a date that is some days after the local date of t.
+func addDays(t time.Time, days int) time.Time {
+	return time.Date(t.Year(), t.Month(), t.Day()+days, 0, 0, 0, 0, time.UTC)
+}
+
+// resolveWallTime returns when the clocks of a zone show what wall shows in UTC. The results differ if the clocks are
+// set back over that time. If they skip it, both are the moment of the change. [time.Date] leaves both cases undefined.
+func resolveWallTime(wall time.Time, zone *time.Location) (first, last time.Time) {
+	withOffsetAt := func(distance time.Duration) (t time.Time, isValid bool) {
+		_, assumed := wall.Add(distance).In(zone).Zone()
+		t = wall.Add(-time.Duration(assumed) * time.Second).In(zone)
+		_, actual := t.Zone()
+		return t, actual == assumed
+	}
+	first, isBeforeChange := withOffsetAt(-24 * time.Hour)
+	last, isAfterChange := withOffsetAt(24 * time.Hour)
+	switch {
+	case isBeforeChange && isAfterChange:
+		return first, last
+	case isBeforeChange:
+		return first, first
+	case isAfterChange:
+		return last, last
+	}
+	change, _ := first.ZoneBounds()
+	return change, change
 }

@@ -44,7 +44,7 @@ func parsePast(written string, now time.Time) (pastValue, error) {
 		case "":
 			base = now.AddDate(0, 0, -1)
 		case "YESTERDAY":
-			day = now.AddDate(0, 0, -1).Format(time.DateOnly)
+			day = addDays(now, -1).Format(time.DateOnly)
 		}
 		if t, ok := findDay(day, clock, now, base); ok && (isClock || m[2] == "") {
 			return pastValue{Time: t, isDay: !isClock}, nil
