@@ -1,9 +1,11 @@
 package sites
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/tests/require"
 )
@@ -63,6 +65,41 @@ func TestShortBootStormMovesNothing(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		if all := s.ListMigrations(); len(all) > 0 {
 			s.T.Errorf("%d migrations: %s", len(all), s.DescribeLayout())
+		}
+	})
+}
+
+func TestReliefSendsNoMoreThanSlowerCoresCanTake(t *testing.T) {
+	require.Time(t)
+	Run(t, "auto", func(s *Site) {
+		like := VMSpec{VCPUs: 4, GiB: 4, Cores: 1}
+		s.AddHost(HostSpec{Name: "fast", Cores: 12, GiB: 512, Speed: 1.4, VMs: repeatVM("a", 22, like)})
+		s.AddHost(HostSpec{Name: "slow", Cores: 12, GiB: 512, Speed: 0.7, VMs: repeatVM("b", 4, like)})
+		s.AddHost(HostSpec{Name: "usual", Cores: 12, GiB: 512, Speed: 1, VMs: repeatVM("c", 6, like)})
+		time.Sleep(8 * time.Minute)
+		isOverloaded := func(h *Host) bool { return float64(len(h.ListVMs())) > h.Cores*h.Speed }
+		isCorrection := func(m api.Migration) bool { return m.From != "fast" }
+		if all := s.ListMigrations(); slices.ContainsFunc(s.Hosts, isOverloaded) || slices.ContainsFunc(all, isCorrection) {
+			s.T.Errorf("after %d migrations: %s", len(all), s.DescribeLayout())
+		}
+	})
+}
+
+func TestLongCopyHoldsUpOnlyOneOfTwoConcurrentMigrations(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		s.Config.Planner.MaxOutgoing = 2
+		vms := append(repeatVM("web", 6, VMSpec{VCPUs: 2, GiB: 2, Cores: 0.2}), VMSpec{Name: "db", VCPUs: 4, GiB: 64, Cores: 1})
+		source := s.AddHost(HostSpec{Name: "hv1", Cores: 32, GiB: 512, VMs: vms})
+		s.AddHost(HostSpec{Name: "hv2", Cores: 32, GiB: 512})
+		s.WarmUp()
+		Ask[api.Drain](source, "PUT /drain", api.DrainRequest{})
+		most := 0
+		for range 55 {
+			time.Sleep(time.Second)
+			most = max(most, Ask[api.Drain](source, "GET /drain", nil).Outgoing)
+		}
+		if most != 2 || len(source.ListVMs()) != 1 || s.Where("db") != "hv1" {
+			s.T.Errorf("with up to %d migrations at once: %s", most, s.DescribeLayout())
 		}
 	})
 }
