@@ -60,8 +60,9 @@ var (
 	tooSmall   = Shape{hosts: 3, maxVMs: 24, scale: 0.5, minPeak: 0.3, Burst: 2, percentile: 50, cpuShare: 1.1, memoryShare: 0.6}
 	mostlyIdle = Shape{hosts: 3, maxVMs: 30, scale: 1, Burst: 3, percentile: 99, cpuShare: 0.3, memoryShare: 0.7}
 
-	twoDense   = Shape{hosts: 2, maxVMs: 80, scale: 1, Burst: 3, percentile: 99, cpuShare: 0.8, memoryShare: 0.4}
-	threeDense = Shape{hosts: 3, maxVMs: 120, scale: 1, Burst: 3, percentile: 99, cpuShare: 0.8, memoryShare: 0.6}
+	// The bursts of so many VMs cancel out. With the spare cores of the other shapes, any balanced placement would lose nothing.
+	twoDense   = Shape{hosts: 2, maxVMs: 80, scale: 1, Burst: 3, percentile: 99, cpuShare: 0.95, memoryShare: 0.4}
+	threeDense = Shape{hosts: 3, maxVMs: 120, scale: 1, Burst: 3, percentile: 99, cpuShare: 0.95, memoryShare: 0.6}
 
 	daily = Shape{hosts: 4, maxVMs: 24, scale: 1, minPeak: 0.8, Burst: 1.5, percentile: 99, cpuShare: 0.8, memoryShare: 0.6,
 		recurringVMs: 24, periodDays: 1, moreDays: 2}
