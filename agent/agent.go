@@ -30,6 +30,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
+	"headroom/agent/internal/health/notify"
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/internal/maintenance/returns"
@@ -121,6 +122,7 @@ type Agent struct {
 	shutdown       *shutdown.Judge
 	gate           *admission.Gate
 	health         *health.Monitor
+	notifier       *notify.Notifier
 	storage        *storagespace.Watcher
 	sharedStorage  *sharedstorage.Watcher
 	handovers      handovers
@@ -266,6 +268,7 @@ func (a *Agent) Run(stop context.Context) error {
 	a.advisor.Serve()
 	run("admission", a.runGate)
 	run("health", a.health.Run)
+	run("notifications", a.notifier.Run)
 	run("power", a.power.Run)
 
 	metrics := socket.NewMetrics(a.source)
@@ -406,7 +409,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.commands, Decisions: a.decisions, Migrations: a.migrations,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
-		BootID: a.readBootID(), Shutdown: a.shutdown,
+		BootID: a.readBootID(), Shutdown: a.shutdown, TestNotifications: a.notifier.TestAllHosts,
 		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, ListStorage: a.describeStorage,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.historyQueries,
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged,

@@ -10,8 +10,11 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/config"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
+	"headroom/agent/internal/health/notify"
+	"headroom/agent/internal/health/notify/target"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
@@ -33,11 +36,18 @@ const (
 )
 
 func (a *Agent) openHealth() (err error) {
+	a.notifier, err = notify.Open(notify.Options{
+		Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log,
+		Settings: func() config.Events { return a.config().Events }, ReadTarget: target.Read,
+	})
+	if err != nil {
+		return err
+	}
 	checker := &hostChecker{a: a, checkedAt: time.Now()}
 	a.health, err = health.Open(health.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log, Publish: a.events.Publish,
 		Interval:     min(max(healthRounds*a.config().Planner.Round.Duration, minHealthInterval), maxHealthInterval),
-		FindProblems: checker.findProblems, FindDamage: a.findDamage, DescribeHost: a.describeForHealth,
+		FindProblems: checker.findProblems, FindDamage: a.findDamage, DescribeHost: a.describeForHealth, Notify: a.notifier.Enqueue,
 		ListSleepingHosts: func() []api.Sleeper { return a.source.Power().Sleepers },
 	})
 	return err
@@ -100,6 +110,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 	c.checks++
 	found := slices.Concat(c.brokenRules, c.findContention(now), c.findBlockedRelief(now), c.findProtectionGaps(),
 		c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs(), health.FindLowLocalPools(a.describeStorage()))
+	found = append(found, a.notifier.FindProblems()...)
 	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
 		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
 	}
@@ -205,7 +216,11 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		"planner.strategy":          settings.Planner.Strategy,
 		"planner.memory_overcommit": fmt.Sprint(settings.Planner.MemoryOvercommit),
 		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
+		"events.notify_url_file":    "not set",
 	}}
+	if settings.Events.NotifyURLFile != "" { // nobody would be told of the problems of a host without a target
+		facts.Settings["events.notify_url_file"] = "set"
+	}
 	facts.SharedPools = slices.DeleteFunc(a.describeStorage(), func(p api.StoragePool) bool { return !p.IsShared })
 	facts.SharedStorages = a.describeSharedStorages(now)
 	if !settings.Planner.WaivesFailover {

@@ -610,6 +610,20 @@ paths:
           description: OK
       summary: Connect to the other hosts in both directions now, and compare the clocks
       x-access: readers
+  /v1/health/notifications/test:
+    post:
+      operationId: testNotifications
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/NotificationTest'
+                type: array
+          description: OK
+      summary: Send a test notification from every host
+      x-access: operators
   /v1/health/silences:
     post:
       operationId: addSilence
@@ -4305,6 +4319,30 @@ components:
       - resource
       - used
       - usual
+      type: object
+    NotificationTest:
+      description: NotificationTest says what became of one host's test message.
+      properties:
+        host:
+          type: string
+        host_id:
+          type: string
+        outcome:
+          enum:
+          - sent
+          - failed
+          - no_target
+          - untested
+          type: string
+        service:
+          description: service is the kind of the target, such as mail or Slack. The URL is never shown.
+          type: string
+        error:
+          type: string
+      required:
+      - host
+      - host_id
+      - outcome
       type: object
     Obstacle:
       description: Obstacle is a reason why a VM cannot move, and what to do about it.

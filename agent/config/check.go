@@ -462,6 +462,12 @@ func (k *checker) checkPower(p Power) {
 }
 
 func (k *checker) checkEvents(e Events) {
+	if e.NotifyURLFile != "" && !filepath.IsAbs(e.NotifyURLFile) { // it may be the URL itself, so it is not quoted
+		k.addProblem("events.notify_url_file", "is not an absolute path", "write the URL into a file with mode 0600, and give its path")
+	}
+	if e.NotifySeverity != "" {
+		k.checkOneOf("events.notify_severity", e.NotifySeverity, "info", "warning", "critical")
+	}
 	if len(e.Handlers) > 16 {
 		k.addProblem("events.handlers", fmt.Sprintf("%d handlers", len(e.Handlers)), "give at most 16")
 	}

@@ -241,9 +241,11 @@ type Metrics struct {
 	Listen string `toml:"listen"`
 }
 
-// Events lists the programs that the agent runs when something happens.
+// Events says where the agent reports problems, and which programs it runs when something happens.
 type Events struct {
-	Handlers []Handler `toml:"handlers"`
+	Handlers       []Handler `toml:"handlers"`
+	NotifyURLFile  string    `toml:"notify_url_file"`
+	NotifySeverity string    `toml:"notify_severity"`
 }
 
 // Handler is a program that the agent runs on events.

@@ -59,7 +59,7 @@ func Default() Config {
 			StableAfter: DurationOf(time.Minute),
 		},
 		Power:  Power{WakeCommand: []string{}},
-		Events: Events{Handlers: []Handler{}},
+		Events: Events{Handlers: []Handler{}, NotifySeverity: "warning"},
 	}
 }
 

@@ -20,6 +20,14 @@ func (s *Source) CheckConnections(ctx context.Context) api.Health {
 // AcknowledgeAlarms removes this host's alarms from the problems, and returns them.
 func (s *Source) AcknowledgeAlarms() api.Health { return s.opts.Health.AcknowledgeAlarms() }
 
+// TestNotifications lets every host send a test message.
+func (s *Source) TestNotifications(ctx context.Context) []api.NotificationTest {
+	if s.opts.TestNotifications == nil {
+		return []api.NotificationTest{}
+	}
+	return s.opts.TestNotifications(ctx)
+}
+
 // AddSilence adds or replaces a silence on this host.
 func (s *Source) AddSilence(silence api.Silence) (api.Health, error) {
 	if err := s.opts.Health.AddSilence(silence); err != nil {

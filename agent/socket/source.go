@@ -129,6 +129,8 @@ type Options struct {
 	// Relearn forecasts the next day of a VM anew, from its history.
 	Relearn func(vm string)
 	Health  *health.Monitor // nil: no problems are known
+	// TestNotifications lets every host send a test message; nil: none does.
+	TestNotifications func(context.Context) []api.NotificationTest
 	// ListStorage returns the storage pools of this host; nil: it has none.
 	ListStorage func() []api.StoragePool
 	// SetMode overrides agent.mode; nil: it cannot be overridden.

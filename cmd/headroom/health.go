@@ -22,6 +22,7 @@ type healthCmd struct {
 	onlyCritical bool
 	ignored      []string
 	acknowledges bool
+	sendsTest    bool
 	silence      silenceFlags
 }
 
@@ -44,6 +45,12 @@ answers, and 5 if the agent has only just started.`,
 			"  headroom health --silence contention --host hv3 --for 7d --reason 'new host ordered'",
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.sendsTest && (c.acknowledges || c.silence.isGiven(cmd)) {
+				return fmt.Errorf("%w: --test-notification tests all hosts, and cannot be combined with a silence or --acknowledge", cli.ErrUsage)
+			}
+			if c.sendsTest {
+				return c.testNotifications(cmd.Context())
+			}
 			if c.silence.isGiven(cmd) {
 				return c.changeSilence(cmd.Context())
 			}
@@ -58,6 +65,7 @@ answers, and 5 if the agent has only just started.`,
 	cmd.Flags().BoolVar(&c.onlyCritical, "critical", false, "show only critical problems")
 	cmd.Flags().StringSliceVar(&c.ignored, "ignore", nil, "leave out the problems with these `codes`")
 	cmd.Flags().BoolVar(&c.acknowledges, "acknowledge", false, "remove the alarms of this host from the list; with an operator certificate, those of all hosts")
+	cmd.Flags().BoolVar(&c.sendsTest, "test-notification", false, "send a test message from every host; the exit code is 1 unless all are sent")
 	c.silence.addTo(cmd)
 	return cmd
 }

@@ -30,6 +30,7 @@ var commands = []struct{ method, path, body string }{
 	{"DELETE", "/v1/drain", ""},
 	{"PUT", "/v1/mode", `{"mode":"advise"}`},
 	{"DELETE", "/v1/health/alarms", ""},
+	{"POST", "/v1/health/notifications/test", ""},
 	{"POST", "/v1/health/silences", `{"code":"alarm","reason":"x","until":"` + time.Now().Add(time.Hour).Format(time.RFC3339) + `"}`},
 	{"PUT", "/v1/pause", `{}`},
 	{"POST", "/v1/vms/db/migrate", `{"to":"hv2"}`},

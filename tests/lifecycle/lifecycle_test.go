@@ -36,13 +36,14 @@ var cases = map[string]func(cluster){
 	"cloned":            playCloned,
 	"real-host":         playRealHost,
 	"unlisted":          playUnlisted,
+	"notifications":     playNotifications,
 	"backups":           playBackups,
 }
 
 func TestSecondYear(t *testing.T) {
 	require.Time(t)
 	require.Root(t)
-	for _, program := range []string{"ip", "iptables", "nsenter", "curl"} {
+	for _, program := range []string{"ip", "iptables", "nsenter", "curl", "aiosmtpd"} {
 		require.Program(t, program)
 	}
 	binDir := t.TempDir()
@@ -314,4 +315,36 @@ func playMode(c cluster) {
 		c.expectText(c.hv1.Run("systemctl restart headroom; headroom mode"), "this host is "+mode)
 	}
 	c.Admin.Run("headroom mode reset")
+}
+
+func playNotifications(c cluster) {
+	const test = "headroom health --test-notification"
+	configure := func(m *Machine) {
+		m.Run("umask 077; echo 'smtp://" + c.hv1.Address() + "?from=headroom@example.org&to=team@example.org' >/etc/headroom/notify.url")
+		m.Run("grep -qx '.events.' /etc/headroom/headroom.toml || echo '[events]' >>/etc/headroom/headroom.toml")
+		m.Configure("events", "notify_url_file", `"/etc/headroom/notify.url"`)
+		m.Run("systemctl reload headroom")
+	}
+	awaitSuccess := func(script string) {
+		c.Await(func() error {
+			_, err := c.hv1.Try(script)
+			return err
+		})
+	}
+	configure(c.hv1)
+	configure(c.hv2)
+	c.awaitProblem(c.hv3, "settings_differ")
+	configure(c.hv3)
+	c.hv2.Run("systemctl stop headroom; shred -n 0 -zx /var/lib/headroom/history/*.sst; systemctl start headroom")
+	c.awaitProblem(c.hv1, "history_damaged")
+	awaitSuccess("headroom health | grep 'hv2: it cannot send notifications'")
+	c.expectFailure(c.hv3, test, "connection refused")
+
+	c.hv1.Run("PYTHONUNBUFFERED=1 aiosmtpd -n -l " + c.hv1.Address() + ":25 >/run/mail 2>&1 &")
+	awaitSuccess("ss -ltn | grep ':25 '")
+	c.hv2.Run("rm -r /var/lib/headroom/history.damaged; systemctl restart headroom")
+	awaitSuccess("grep 'RESOLVED history_damaged on hv2' /run/mail")
+	c.AwaitWhole()
+	c.Admin.Run("headroom cert operator ann; " + test)
+	c.expectText(c.hv1.Run("cat /run/mail"), "WARNING history_damaged on hv2", "test from hv1", "test from hv2", "test from hv3")
 }

@@ -138,7 +138,7 @@ func (m *Machine) Renumber(number int) {
 
 // Configure sets one key in the agent's configuration file.
 func (m *Machine) Configure(section, key, value string) {
-	m.Run(fmt.Sprintf(`sed -i -e '/^%[2]s =/d' -e 's/^\[%[1]s\]/&\n%[2]s = %[3]s/' %[4]s`, section, key, value, config.DefaultPath))
+	m.Run(fmt.Sprintf(`sed -i -e '/^%[2]s =/d' -e 's|^\[%[1]s\]|&\n%[2]s = %[3]s|' %[4]s`, section, key, value, config.DefaultPath))
 }
 
 // UseMigrationNetwork moves the agent's RPC to a network that the CA cannot reach.

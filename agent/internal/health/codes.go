@@ -50,6 +50,7 @@ const (
 	CertificateDamaged  Code = "certificate_damaged"
 	HistoryDamaged      Code = "history_damaged"
 	SamplerLimit        Code = "sampler_limit"
+	NotificationFailed  Code = "notification_failed"
 	AdviceWaiting       Code = "advice_waiting"
 	VMTiedToHost        Code = "vm_tied_to_host"
 	HostInMaintenance   Code = "host_in_maintenance"
@@ -149,6 +150,8 @@ var kinds = map[Code]kind{
 		remedy: "check the disk of {host}, delete that directory, and run `systemctl restart headroom`"},
 	SamplerLimit: {severity: api.SeverityWarning, endDelay: 1,
 		remedy: "raise sampling.max_vms on {host}, and restart its agent"},
+	NotificationFailed: {severity: api.SeverityWarning, beginDelay: 2,
+		remedy: "check the target, and its URL in events.notify_url_file on {host}; then run `headroom health --test-notification`"},
 	AdviceWaiting: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 10,
 		remedy: "see `headroom plan --cluster`, and run `headroom approve VM` if you agree"},
 	VMTiedToHost: {severity: api.SeverityInfo, beginDelay: 12, endDelay: 1,

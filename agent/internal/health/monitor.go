@@ -36,6 +36,8 @@ type Options struct {
 	Journal  journalmap.Journal
 	Logger   *slog.Logger
 	Publish  func(api.Event)
+	// Notify is called with each published beginning and end, before that is saved.
+	Notify func(p api.HealthProblem, hasEnded bool)
 
 	// FindProblems returns what is wrong with this host now. Only Run calls it.
 	FindProblems func(context.Context) []Problem
@@ -156,10 +158,12 @@ func (m *Monitor) publishChanges(began, ended []Problem) {
 	for _, p := range renderAll(began) {
 		m.opts.Logger.Warn("a problem has begun", "code", p.Code, "problem", p.Summary(), "remedy", p.Remedy)
 		m.opts.Publish(api.Event{Kind: eventBegan, Host: m.opts.Name, Text: string(p.Severity) + ": " + p.Summary(), Detail: p})
+		m.opts.Notify(p, false)
 	}
 	for _, p := range renderAll(ended) {
 		m.opts.Logger.Info("a problem has ended", "code", p.Code, "problem", p.Summary())
 		m.opts.Publish(api.Event{Kind: eventEnded, Host: m.opts.Name, Text: "resolved: " + p.Summary(), Detail: p})
+		m.opts.Notify(p, true)
 	}
 }
 

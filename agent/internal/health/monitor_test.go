@@ -78,6 +78,7 @@ func (h *testHost) restart() {
 		Logger:       slog.New(slog.DiscardHandler),
 		FindProblems: func(context.Context) []Problem { return h.problems }, FindDamage: func() []Problem { return nil },
 		DescribeHost: func() HostFacts { return h.facts }, ListSleepingHosts: func() []api.Sleeper { return c.sleepingHosts },
+		Notify: func(api.HealthProblem, bool) {},
 		Publish: func(e api.Event) {
 			p := e.Detail.(api.HealthProblem)
 			c.events = append(c.events, strings.TrimSpace(strings.TrimPrefix(e.Kind, "problem-")+" "+p.Code+" "+p.Host))

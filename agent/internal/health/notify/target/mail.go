@@ -1,0 +1,123 @@
+package target
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/url"
+	"strings"
+
+	"github.com/wneessen/go-mail"
+
+	"headroom/agent/redact"
+)
+
+var errMailForm = errors.New("expected smtp://[USER:PASSWORD@]HOST[:PORT]?from=ADDRESS&to=ADDRESS[,ADDRESS][&starttls=no], " +
+	"with / ? # % percent-encoded in the password")
+
+// mailTarget does not use Shoutrrr, whose client waits forever for a server that accepts a connection and then hangs.
+type mailTarget struct {
+	host, port     string
+	login          *url.Userinfo
+	from           string
+	to             []string
+	hasImplicitTLS bool
+	startTLS       mail.TLSPolicy
+	tls            *tls.Config
+}
+
+func parseMail(address *url.URL) (Target, error) {
+	query, err := url.ParseQuery(strings.ReplaceAll(address.RawQuery, "+", "%2B")) // as in ops+alerts@example.org
+	if err != nil || address.Hostname() == "" || len(address.Path) > 1 {
+		return nil, errMailForm
+	}
+	t := &mailTarget{host: address.Hostname(), port: address.Port(), login: address.User, startTLS: mail.TLSOpportunistic}
+	t.tls = &tls.Config{ServerName: t.host}
+	for key, values := range query {
+		switch value := strings.Join(values, ","); {
+		case key == "from":
+			t.from = value
+		case key == "to":
+			t.to = strings.Split(value, ",")
+		case key == "starttls" && value == "no":
+			t.startTLS = mail.NoTLS
+		default:
+			return nil, errMailForm
+		}
+	}
+	if _, err := t.compose(Message{}); err != nil || len(t.to) == 0 {
+		return nil, errMailForm
+	}
+	if t.login != nil && t.startTLS == mail.NoTLS {
+		return nil, errors.New("a login requires TLS: remove starttls=no")
+	}
+	t.hasImplicitTLS = address.Scheme == "smtps" || t.port == "465"
+	if t.login != nil && !t.hasImplicitTLS {
+		t.startTLS = mail.TLSMandatory
+	}
+	return t, nil
+}
+
+func (t *mailTarget) Service() string { return "mail" }
+
+func (t *mailTarget) compose(m Message) (*mail.Msg, error) {
+	msg := mail.NewMsg()
+	msg.SetUserAgent("headroom")
+	msg.SetGenHeader("Auto-Submitted", "auto-generated")
+	msg.Subject(m.renderTitle())
+	msg.SetBodyString(mail.TypeTextPlain, m.renderBody(quoteNothing)+"\n")
+	return msg, errors.Join(msg.From(t.from), msg.To(t.to...))
+}
+
+func (t *mailTarget) Send(ctx context.Context, m Message) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	msg, err := t.compose(m)
+	if err != nil {
+		return err
+	}
+	dial := func(context.Context, string, string) (net.Conn, error) { return t.dial(ctx) }
+	options := []mail.Option{mail.WithDialContextFunc(dial), mail.WithTimeout(Timeout), mail.WithTLSPolicy(t.startTLS), mail.WithTLSConfig(t.tls)}
+	password, _ := t.login.Password()
+	if t.login != nil {
+		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(t.login.Username()), mail.WithPassword(password))
+	}
+	client, err := mail.NewClient(t.host, options...)
+	if err != nil {
+		return err
+	}
+	err = client.DialAndSendWithContext(ctx, msg)
+	switch {
+	case err == nil || msg.IsDelivered(): // a retry after a failed QUIT would send it twice
+		return nil
+	case ctx.Err() != nil:
+		return newTimeoutError(t.host)
+	}
+	return errors.New(redact.Text(err.Error(), "", password))
+}
+
+// dial returns a connection that is closed when ctx ends.
+func (t *mailTarget) dial(ctx context.Context) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(t.host, t.choosePort()))
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	if t.hasImplicitTLS {
+		return tls.Client(conn, t.tls), nil
+	}
+	return conn, nil
+}
+
+func (t *mailTarget) choosePort() string {
+	switch {
+	case t.port != "":
+		return t.port
+	case t.hasImplicitTLS:
+		return "465"
+	case t.login != nil:
+		return "587"
+	}
+	return "25"
+}

@@ -1,0 +1,58 @@
+// Package target sends one message to the mail server, chat or webhook that a URL names. Begin at [Read].
+// The URL is a secret: no error quotes more of it than the server's address.
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+	"unicode"
+
+	"headroom/mesh/bounded"
+)
+
+// Timeout limits one attempt to send a message.
+const Timeout = 20 * time.Second
+
+// Target is where messages go.
+type Target interface {
+	// Service names the kind of the target.
+	Service() string
+	// Send makes one attempt.
+	Send(ctx context.Context, m Message) error
+}
+
+// Read returns the target whose URL a file holds.
+func Read(path string) (Target, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the URL: %w", err)
+	}
+	if info.Mode().Perm()&0o007 != 0 {
+		return nil, fmt.Errorf("all users have access to %s: restrict it with `chmod 0600`", path)
+	}
+	text, err := bounded.ReadFile(path, bounded.MaxSecret)
+	if err != nil {
+		return nil, fmt.Errorf("read the URL: %w", err)
+	}
+	target, err := parse(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return target, nil
+}
+
+func parse(text string) (Target, error) {
+	address, err := url.Parse(text)
+	if err != nil || address.Scheme == "" || address.Fragment != "" || strings.ContainsFunc(text, unicode.IsSpace) {
+		return nil, errors.New("expected one URL in UTF-8, without quotes; percent-encode spaces, and / ? # % in a password")
+	}
+	if address.Scheme == "smtp" || address.Scheme == "smtps" {
+		return parseMail(address)
+	}
+	return parseWeb(address)
+}

@@ -1,0 +1,31 @@
+"""Runs aiosmtpd on loopback: mailserver.py PEM MAILDIR. Prints its ports without TLS, with STARTTLS and with implicit TLS."""
+import asyncio
+import ssl
+import sys
+
+from aiosmtpd.handlers import Mailbox
+from aiosmtpd.smtp import SMTP
+
+
+def check_login(mechanism, user, password):
+    return (user, password) == (b"ops@example.org", b"s3cr3t/#")
+
+
+async def listen(implicit_tls=None, **options):
+    def new_session():
+        return SMTP(Mailbox(sys.argv[2]), hostname="localhost", auth_callback=check_login, **options)
+
+    server = await asyncio.get_running_loop().create_server(new_session, "127.0.0.1", 0, ssl=implicit_tls)
+    print(server.sockets[0].getsockname()[1], flush=True)
+
+
+async def main():
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    tls.load_cert_chain(sys.argv[1])
+    await listen(auth_require_tls=False)
+    await listen(tls_context=tls, auth_required=True)
+    await listen(implicit_tls=tls, auth_required=True, auth_require_tls=False)
+    await asyncio.Event().wait()
+
+
+asyncio.run(main())
