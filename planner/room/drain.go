@@ -47,6 +47,8 @@ type DrainPlan struct {
 	// Now is the time that was asked about. Best is the one within a week that has least contention,
 	// and of several the calmest.
 	Now, Best Window
+	// Destinations are the hosts that get VMs, the one with the fullest memory first.
+	Destinations []Destination
 	// During names the other hosts that are drained meanwhile.
 	During []string
 	// Landings has the guests that only the rules of an HA manager hold back.
@@ -313,6 +315,7 @@ func (d *drain) planMigrations(p *packing) DrainPlan {
 func (d *drain) finishPlan() DrainPlan {
 	plan := d.plan
 	plan.Now, plan.Best = d.packed.findWindows(d.BeginsIn, d.Lasts)
+	plan.Destinations = d.packed.listDestinations()
 	return plan
 }
 

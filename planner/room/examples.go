@@ -17,6 +17,8 @@ const (
 	enoughExamples = 8
 	// examplesOfHost limits what one host can make the others believe.
 	examplesOfHost = 32
+	// unusualTraffic is the multiple of the median VM's peak above which traffic is not expected of a new VM.
+	unusualTraffic = 10
 )
 
 // Examples are measured VMs. A VM that is not known is expected to behave like one of them. With
@@ -44,7 +46,45 @@ func (c *Cluster) CollectExamples() (out Examples) {
 		slices.SortFunc(own, func(a, b example) int { return cmp.Compare(a.order, b.order) })
 		out.vms = append(out.vms, lists.First(own, examplesOfHost)...)
 	}
+	out.replaceUnusualTraffic(risk.Disk)
+	out.replaceUnusualTraffic(risk.Network)
 	return out
+}
+
+// replaceUnusualTraffic gives VMs such as routers and backup servers the median traffic. Unlike CPU demand, traffic is
+// not bounded by a VM's size, so one of them would decide the counts of all classes.
+func (e Examples) replaceUnusualTraffic(r risk.Resource) {
+	var measured []*risk.Series
+	peaks := map[*risk.Series]float64{}
+	for i := range e.vms {
+		if s := &e.vms[i].demand[r]; len(s.Ahead) > 0 {
+			measured = append(measured, s)
+			peaks[s] = peakOf(s)
+		}
+	}
+	slices.SortStableFunc(measured, func(a, b *risk.Series) int { return cmp.Compare(peaks[a], peaks[b]) })
+	for _, s := range measured {
+		if median := measured[len(measured)/2]; peaks[s] > unusualTraffic*peaks[median] {
+			*s = *median
+		}
+	}
+}
+
+// trafficPeaks has the highest traffic of any one of some VMs.
+type trafficPeaks risk.Limits
+
+func findTrafficPeaks(demands []*risk.Demand) (peaks trafficPeaks) {
+	for _, d := range demands {
+		peaks[risk.Disk] = max(peaks[risk.Disk], peakOf(&d[risk.Disk]))
+		peaks[risk.Network] = max(peaks[risk.Network], peakOf(&d[risk.Network]))
+	}
+	return peaks
+}
+
+// areSlight reports whether the packing would put each of the VMs even on a full disk or uplink. Only its present
+// load then limits their number, and a nightly backup does not.
+func (p *trafficPeaks) areSlight(b *risk.Bound) bool {
+	return b.Resource.IsTraffic() && p[b.Resource] <= slightTraffic*b.Limit
 }
 
 func (h *host) newExample(vm *VM) example {

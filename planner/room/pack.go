@@ -240,7 +240,7 @@ func (p *packing) listMigrations(isWanted func(*unit) bool) (migrations []Move, 
 		} else {
 			why := p.findObstacle(u)
 			migration.Why, migration.IsBound, lacks = why.text, why.isBound, cmp.Or(lacks, why.lacks)
-			migration.IsTied = u.isTied()
+			migration.IsTied = p.isTied(u)
 		}
 		for _, n := range u.needs {
 			migration.VM, migration.Name = n.VM, n.Name

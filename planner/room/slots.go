@@ -70,6 +70,7 @@ func (h *host) countSlots(demands []*risk.Demand, byMemory int, probability floa
 	for i, d := range demands {
 		peaks[i] = peakShare(new(h.newLoad(*d)))
 	}
+	traffic := findTrafficPeaks(demands)
 	var rows [slotDraws]slotRow
 	for i := range rows {
 		rows[i] = slotRow{load: h.load.With(&risk.Demand{}), atMost: h.peak}
@@ -81,7 +82,7 @@ func (h *host) countSlots(demands []*risk.Demand, byMemory int, probability floa
 			row, next := &rows[i], rng.IntN(len(demands))
 			row.load.AddDemand(*demands[next], 1)
 			row.atMost += peaks[next]
-			good += row.countGoodDays(&lacks)
+			good += row.countGoodDays(&traffic, &lacks)
 		}
 		share := float64(good) / (7 * slotDraws)
 		if share >= probability || slot.Free == 0 {
@@ -103,7 +104,7 @@ type slotRow struct {
 
 // countGoodDays returns on how many days of the week the host has no risk, and notes what is short
 // on the others. No day is good if the present or a forecast has one.
-func (row *slotRow) countGoodDays(lacks *risk.Resource) (good int) {
+func (row *slotRow) countGoodDays(traffic *trafficPeaks, lacks *risk.Resource) (good int) {
 	if row.atMost <= risk.Begins {
 		return 7
 	}
@@ -115,7 +116,10 @@ func (row *slotRow) countGoodDays(lacks *risk.Resource) (good int) {
 		}
 		ahead := risk.FindHighest(s.Ahead)
 		for day := range shares {
-			share := float64(max(ahead, risk.FindHighest(s.History[day*daySteps:][:daySteps]))) / b.Limit
+			share := soonLoad(&row.load.Demand, &b) / b.Limit
+			if !traffic.areSlight(&b) {
+				share = float64(max(ahead, risk.FindHighest(s.History[day*daySteps:][:daySteps]))) / b.Limit
+			}
 			if shares[day] = max(shares[day], share); share > risk.Begins {
 				*lacks = b.Resource
 			}

@@ -12,6 +12,7 @@ import (
 type spareCapacity struct {
 	classes []planner.SlotClass
 	rows    [][]risk.Demand // for each class, the demand of one new VM, of two, and so on
+	traffic []trafficPeaks  // for each class
 	byHost  map[*Sheet][]int
 	total   []int
 }
@@ -32,10 +33,11 @@ func newSpareCapacity(c *Cluster, open []*host) *spareCapacity {
 			addNth(&row[n], demands, n)
 		}
 		s.rows = append(s.rows, row)
+		s.traffic = append(s.traffic, findTrafficPeaks(demands))
 	}
 	for _, h := range open {
 		for class := range s.classes {
-			n := s.countFitting(h, class, planner.MaxSlots)
+			n := s.countFitting(h, class, planner.MaxSlots, trafficPeaks{})
 			s.byHost[h.Sheet], s.total[class] = append(s.byHost[h.Sheet], n), s.total[class]+n
 		}
 	}
@@ -46,10 +48,18 @@ func countByMemory(free planner.MiB, class planner.SlotClass) int {
 	return int(min(planner.MaxSlots, max(0, free/class.Memory+1e-9)))
 }
 
-func (s *spareCapacity) countFitting(h *host, class, most int) int {
+// countFitting also leaves the bandwidth for the VMs that have failed over to the host.
+func (s *spareCapacity) countFitting(h *host, class, most int, arrived trafficPeaks) int {
 	isShort := func(i int) bool {
-		_, short := findShortage(&h.load, &s.rows[class][i])
-		return short
+		more := &s.rows[class][i]
+		for b := range h.load.Bounds() {
+			b = b.Proven()
+			isHarmless := s.traffic[class].areSlight(&b) && arrived.areSlight(&b) && loadWith(&h.load, more, &b) <= 1
+			if !isHarmless && exceedsBound(&h.load, more, &b) {
+				return true
+			}
+		}
+		return false
 	}
 	if most = min(most, countByMemory(h.memoryLeft(0), s.classes[class])); most == 0 || !isShort(most-1) {
 		return most
@@ -63,6 +73,14 @@ func (s *spareCapacity) lowerTo(counts *[]int, fits bool, lost []*host, p *packi
 	if *counts == nil {
 		*counts = slices.Clone(s.total)
 	}
+	arrived := map[*Sheet]trafficPeaks{}
+	for u, to := range p.to {
+		peaks := arrived[to]
+		for r := range peaks {
+			peaks[r] = max(peaks[r], u.peaks[r])
+		}
+		arrived[to] = peaks
+	}
 	for class, left := range s.total {
 		if !fits || (*counts)[class] == 0 {
 			(*counts)[class] = 0
@@ -75,7 +93,7 @@ func (s *spareCapacity) lowerTo(counts *[]int, fits bool, lost []*host, p *packi
 		}
 		for report, h := range p.changed {
 			before := s.byHost[report][class]
-			left -= before - s.countFitting(h, class, before)
+			left -= before - s.countFitting(h, class, before, arrived[report])
 		}
 		(*counts)[class] = min((*counts)[class], left)
 	}

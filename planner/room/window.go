@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,6 +16,43 @@ type Window struct {
 	// Contention is what the VMs add.
 	Contention planner.CoreSeconds
 	PeakShare  float64 // of the fullest host
+	Resource   string  // of PeakShare; empty if that is 0
+}
+
+// Destination is the ordinary memory of a host after it has got VMs.
+type Destination struct {
+	Name        string
+	MemoryShare float64 // of what VMs may have
+	FreeMemory  planner.MiB
+}
+
+// listDestinations puts the fullest first.
+func (p *packing) listDestinations() (out []Destination) {
+	for _, h := range p.changed {
+		free := h.memoryLeft(0)
+		out = append(out, Destination{Name: h.Name, MemoryShare: float64(1 - free/max(1, h.Memory)), FreeMemory: max(0, free)})
+	}
+	slices.SortFunc(out, func(a, b Destination) int {
+		return cmp.Or(cmp.Compare(b.MemoryShare, a.MemoryShare), cmp.Compare(a.Name, b.Name))
+	})
+	return out
+}
+
+// findBusiest returns the resource of which a host that gets VMs needs the largest share in some steps.
+func (p *packing) findBusiest(first, steps int) (resource string) {
+	var shares risk.Limits
+	for _, h := range p.changed {
+		for b := range h.load.Bounds() {
+			load := b.LoadOf(&h.load.Demand)
+			for step := first; step < first+steps; step++ {
+				shares[b.Resource] = max(shares[b.Resource], comingDemand(&load, step)/b.Limit)
+			}
+		}
+	}
+	if most := slices.Max(shares[:]); most > 0 {
+		return risk.Resource(slices.Index(shares[:], most)).String()
+	}
+	return ""
 }
 
 const stepsOfFar = int(predict.NextDayStep / risk.HistoryStep)
@@ -81,6 +119,9 @@ func (p *packing) findWindows(delay, lasts time.Duration) (asked, best Window) {
 		if gain := best.Contention - w.Contention; gain > p.policy.Price() || gain >= 0 && w.PeakShare < best.PeakShare-calmerBy {
 			best = w
 		}
+	}
+	for _, w := range []*Window{&asked, &best} {
+		w.Resource = p.findBusiest(max(0, int(w.From.Sub(p.now)/risk.HistoryStep)), steps)
 	}
 	asked.From = p.now.Add(delay)
 	return asked, best

@@ -62,8 +62,8 @@ func TestSlotsNeverGrowWithSizeOrInTheWorstCase(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		slots := Ask[api.List[api.Slot]](s.Hosts[0], "GET /slots", nil).Items
 		more := Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil).More
-		if slots[0].Free == 0 || slots[0].Why != "network" {
-			s.T.Errorf("the uplink should limit the small slots: %s", formatJSON(slots[0]))
+		if slots[0].Free < 20 || slots[0].Why == "network" {
+			s.T.Errorf("a new VM is not expected to be a router: %s", formatJSON(slots[0]))
 		}
 		for i, slot := range slots {
 			smaller := max(0, i-1)
