@@ -108,7 +108,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 		c.brokenRules = c.findBrokenRules(ctx)
 	}
 	c.checks++
-	found := slices.Concat(c.brokenRules, c.findContention(now), c.findBlockedRelief(now), c.findProtectionGaps(),
+	found := slices.Concat(c.brokenRules, c.findContention(now), findLowMemory(now), c.findBlockedRelief(now), c.findProtectionGaps(),
 		c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs(), health.FindLowLocalPools(a.describeStorage()))
 	found = append(found, a.notifier.FindProblems()...)
 	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
@@ -173,7 +173,8 @@ func (c *hostChecker) findProtectionGaps() (found findings) {
 func (c *hostChecker) findTiedVMs() (found findings) {
 	count, _ := c.a.failover.CountUnprotected() // 0 while it is unknown
 	if count.Tied > 0 && !c.a.config().Planner.WaivesFailover {
-		found.add(health.VMTiedToHost, fmt.Sprintf("%d of its VMs cannot fail over because of a pin, a host rule, or local disks or devices", count.Tied))
+		text := fmt.Sprintf("%d of its VMs cannot fail over because of a pin, a host rule, anti-affinity, or local disks or devices", count.Tied)
+		found.add(health.VMTiedToHost, text)
 	}
 	return found
 }
@@ -226,6 +227,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 	if !settings.Planner.WaivesFailover {
 		count, _ := a.failover.CountUnprotected() // 0 while it is unknown
 		facts.UnprotectedVMs = count.Short
+		facts.ShortZones = a.failover.ListShortZones()
 	}
 	facts.Ceph = a.shutdown.DescribeCeph()
 	if r := a.failover.LatestRunway(); r != nil {

@@ -20,6 +20,9 @@ const (
 	// Memory is about to run out if the demand within memoryWarningTime reaches memoryWarningShare of it.
 	memoryWarningTime  = 15 * time.Minute
 	memoryWarningShare = 0.9
+	// Memory is nearly exhausted with less available than both of these.
+	lowMemoryShare = 0.03
+	lowMemoryMiB   = 4096
 	// overcommitSteps is how many advised values lie between two whole numbers.
 	overcommitSteps = 20
 )
@@ -72,6 +75,18 @@ func (c *hostChecker) describeContention(pool resource.Pool, victim *vms.VM) str
 		return text
 	}
 	return text + "; largest consumers on this host: " + strings.Join(names, ", ")
+}
+
+// findLowMemory needs no contention: without swap, the kernel kills a VM before any has lost time.
+func findLowMemory(now *view.View) (found findings) {
+	memory := &now.Measured.Memory
+	pageable := memory.TotalMiB - memory.HugePagesMiB()
+	available := max(memory.AvailableMiB, memory.FreeForVMsMiB())
+	if available < min(lowMemoryMiB, lowMemoryShare*pageable) && !memory.IsPreallocated {
+		text := fmt.Sprintf("only %.0f MiB of its %.1f GiB of memory are available", available, pageable/1024)
+		found.add(health.MemoryLow, text+"; the kernel may soon swap or kill a VM")
+	}
+	return found
 }
 
 // findBlockedRelief warns if memory is about to run out, and planner.memory_overcommit lets no peer take a VM.

@@ -40,6 +40,7 @@ func (a *Agent) watchStorage(ctx context.Context) {
 			a.log.Warn("cannot read the storage pools; retrying", "err", err)
 		}
 		wasFailing = err != nil
+		a.storage.SetArriving(a.view.Load().Host.Arriving() > 0)
 		a.storage.Observe(time.Now(), pools)
 	}
 }

@@ -114,7 +114,7 @@ type HostBalance struct {
 	// Memory is the share that is allocated now.
 	Memory       float64  `json:"memory"`
 	MemoryBefore *float64 `json:"memory_before"`
-	// PeakCPU is the highest mean demand of a step (5 minutes for up to 31 days), since the first migration if there is a Benefit.
+	// PeakCPU is the highest mean demand of a step (5 minutes for up to 31 days) in the period.
 	PeakCPU       *float64 `json:"peak_cpu"`
 	PeakCPUBefore *float64 `json:"peak_cpu_before"`
 }

@@ -181,7 +181,7 @@ type HomelessVM struct {
 	Reason string `json:"reason"`
 	// IsBound says that no amount of room would help. The counts of more VMs leave it out.
 	IsBound bool `json:"is_bound,omitempty"` // the VM cannot fail over regardless of capacity
-	// IsTied is true if its own pin, host rule, disks or devices keep it on its host, as for the problem vm_tied_to_host.
+	// IsTied is true if its own pin, host rule, anti-affinity, disks or devices keep it on its host, as for the problem vm_tied_to_host.
 	IsTied bool `json:"is_tied,omitempty"`
 }
 

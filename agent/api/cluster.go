@@ -25,7 +25,7 @@ type Member struct {
 	Self       bool           `json:"self"`
 	Draining   bool           `json:"draining"`
 	Zone       string         `json:"zone,omitempty"`
-	Free       map[string]int `json:"free_slots"`
+	Free       map[string]int `json:"free_slots"` // a hint for choosing peers, by CPU and memory alone; GET /slots has the counts
 	Pressure   *float64       `json:"pressure"`
 	Incoming   int            `json:"incoming"`
 	DigestAgeS *float64       `json:"digest_age_s"`

@@ -34,6 +34,8 @@ type Decision struct {
 	// Purpose is empty if the decision is about no migration.
 	// The cause of the migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room, space or balance.
 	Purpose Purpose `json:"purpose,omitempty"`
+	// Relieves is the resource with the largest part in the gain of a migration against contention.
+	Relieves Resource `json:"relieves,omitempty"`
 	// CopiesDisks is true if approving the migration is the consent to copy local disks.
 	CopiesDisks bool `json:"copies_disks,omitempty"`
 	// Repeats counts the further rounds with the same result. LastAt is the time of the
@@ -112,6 +114,32 @@ type Explanation struct {
 	Outcome    *Outcome   `json:"outcome"`
 	OutcomeDue *time.Time `json:"outcome_due"`
 	Learned    Learned    `json:"learned"`
+	// Plan is absent unless the request named a VM, and a host has recently computed the cluster's plan.
+	Plan *PlannedVM `json:"plan,omitempty"`
+}
+
+// PlannedVM is what the cluster's plan does with one VM.
+type PlannedVM struct {
+	ID string `json:"id,omitempty"` // of the plan
+	// Step counts from 1. It and To are absent if the plan does not migrate the VM.
+	Step int    `json:"step,omitempty"`
+	To   string `json:"to,omitempty"`
+	// Summary says that in one sentence.
+	Summary string `json:"summary"`
+}
+
+// IsSuperseded reports whether the cluster's plan answers for the VM in place of Decision.
+func (x *Explanation) IsSuperseded() bool {
+	d := &x.Decision
+	switch {
+	case x.Plan == nil:
+		return false
+	case x.VM != d.VMName && x.VM != d.VM:
+		return x.Plan.Step > 0
+	case d.Action == "advise":
+		return d.Answer == "" || x.Plan.Step > 0
+	}
+	return x.Plan.Step > 0 && d.Action != "wait-approval"
 }
 
 // DecidingFactor is what tipped a decision, and how far away the opposite was.

@@ -39,6 +39,8 @@ type DrainPlan struct {
 	Now    DrainWindow  `json:"now"`
 	Best   DrainWindow  `json:"best"`
 	Silent []SilentHost `json:"silent"`
+	// Destinations are the hosts that get VMs, the one with the fullest memory first.
+	Destinations []DrainDestination `json:"destinations,omitempty"`
 	// Forced says that this is the plan of a forced drain. Else MoreWithForce counts the VMs that only that would move.
 	Forced        bool `json:"forced,omitempty"`
 	MoreWithForce int  `json:"more_with_force,omitempty"` // how many VMs only a forced drain would move
@@ -69,6 +71,8 @@ type DrainMove struct {
 	Reason string   `json:"reason,omitempty"` // why it would stay
 	// LacksCapacity is true if it would stay only because the other hosts are too full or take no VM.
 	LacksCapacity bool `json:"lacks_capacity,omitempty"`
+	// HasTimedOut means that the check has reached its time limit. It is then unknown whether the VM can leave.
+	HasTimedOut bool `json:"timed_out,omitempty"`
 	// Method is "offline" or "restart" for a guest that does not migrate live.
 	Method string `json:"method,omitempty" schema:"enum: [offline, restart]"`
 	Note   string `json:"note,omitempty"` // side effects of the migration
@@ -80,7 +84,18 @@ type DrainMove struct {
 type DrainWindow struct {
 	From         time.Time `json:"from"`
 	ContentionCS float64   `json:"contention_core_seconds"` // that the VMs add on the hosts that get them
-	PeakShare    float64   `json:"peak_share"`              // of the fullest of these hosts
+	PeakShare    float64   `json:"peak_share"`              // the demand on the busiest of these hosts
+	// Resource is that of PeakShare. Agents of earlier releases name none.
+	Resource Resource `json:"resource,omitempty"`
+	// MemoryShare is the highest of any destination.
+	MemoryShare float64 `json:"memory_share,omitempty"`
+}
+
+// DrainDestination is the memory of a host after a drain has sent it VMs. Huge pages are not part of it.
+type DrainDestination struct {
+	Host        string  `json:"host"`
+	MemoryShare float64 `json:"memory_share"` // how much is taken of what VMs may have
+	FreeMiB     float64 `json:"free_memory_mib"`
 }
 
 // Return says how far the VMs have come back that left in the last drain.

@@ -2110,6 +2110,11 @@ components:
           allOf:
           - $ref: '#/components/schemas/Assessment'
           description: assessment is absent if the answering agent is of an earlier release.
+        problems:
+          description: problems are the open warnings and critical problems, the most severe first.
+          items:
+            $ref: '#/components/schemas/HealthProblem'
+          type: array
       required:
       - at
       - from
@@ -2383,6 +2388,9 @@ components:
           type: string
         purpose:
           description: 'purpose is empty if the decision is about no migration. The cause of the migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room, space or balance.'
+          type: string
+        relieves:
+          description: relieves is the resource with the largest part in the gain of a migration against contention.
           type: string
         copies_disks:
           description: copies_disks is true if approving the migration is the consent to copy local disks.
@@ -2682,6 +2690,21 @@ components:
       - arriving
       - known
       type: object
+    DrainDestination:
+      description: DrainDestination is the memory of a host after a drain has sent it VMs. Huge pages are not part of it.
+      properties:
+        host:
+          type: string
+        memory_share:
+          description: how much is taken of what VMs may have
+          type: number
+        free_memory_mib:
+          type: number
+      required:
+      - host
+      - memory_share
+      - free_memory_mib
+      type: object
     DrainMove:
       description: DrainMove says where a VM would go, or why it would stay.
       properties:
@@ -2699,6 +2722,9 @@ components:
           type: string
         lacks_capacity:
           description: lacks_capacity is true if it would stay only because the other hosts are too full or take no VM.
+          type: boolean
+        timed_out:
+          description: timed_out means that the check has reached its time limit. It is then unknown whether the VM can leave.
           type: boolean
         method:
           description: method is "offline" or "restart" for a guest that does not migrate live.
@@ -2745,6 +2771,11 @@ components:
         silent:
           items:
             $ref: '#/components/schemas/SilentHost'
+          type: array
+        destinations:
+          description: destinations are the hosts that get VMs, the one with the fullest memory first.
+          items:
+            $ref: '#/components/schemas/DrainDestination'
           type: array
         forced:
           description: forced says that this is the plan of a forced drain. Else more_with_force counts the VMs that only that would move.
@@ -2856,7 +2887,13 @@ components:
           description: that the VMs add on the hosts that get them
           type: number
         peak_share:
-          description: of the fullest of these hosts
+          description: the demand on the busiest of these hosts
+          type: number
+        resource:
+          description: resource is that of peak_share. Agents of earlier releases name none.
+          type: string
+        memory_share:
+          description: memory_share is the highest of any destination.
           type: number
       required:
       - from
@@ -2940,6 +2977,10 @@ components:
           type: string
         learned:
           $ref: '#/components/schemas/Learned'
+        plan:
+          allOf:
+          - $ref: '#/components/schemas/PlannedVM'
+          description: plan is absent unless the request named a VM, and a host has recently computed the cluster's plan.
       required:
       - decision
       - text
@@ -3279,7 +3320,7 @@ components:
           description: is_bound says that no amount of room would help. The counts of more VMs leave it out. the VM cannot fail over regardless of capacity
           type: boolean
         is_tied:
-          description: is_tied is true if its own pin, host rule, disks or devices keep it on its host, as for the problem vm_tied_to_host.
+          description: is_tied is true if its own pin, host rule, anti-affinity, disks or devices keep it on its host, as for the problem vm_tied_to_host.
           type: boolean
       required:
       - vm
@@ -3406,7 +3447,7 @@ components:
           nullable: true
           type: number
         peak_cpu:
-          description: peak_cpu is the highest mean demand of a step (5 minutes for up to 31 days), since the first migration if there is a Benefit.
+          description: peak_cpu is the highest mean demand of a step (5 minutes for up to 31 days) in the period.
           nullable: true
           type: number
         peak_cpu_before:
@@ -3868,6 +3909,7 @@ components:
         free_slots:
           additionalProperties:
             type: integer
+          description: a hint for choosing peers, by CPU and memory alone; GET /slots has the counts
           type: object
         pressure:
           nullable: true
@@ -4261,7 +4303,7 @@ components:
           description: the number of migrations that the other figures cover
           type: integer
         predicted_core_seconds:
-          description: predicted_core_seconds is the contention that they were to avoid. avoided_core_seconds is what they avoided, or would have avoided, by what was measured afterwards.
+          description: predicted_core_seconds is the contention that they were to avoid. avoided_core_seconds is what they avoided, or would have avoided, by what was measured afterwards. In a ClusterReport, that of advice includes the host's part in the benefit of the plan, which also estimates the demand that a full host hides.
           type: number
         avoided_core_seconds:
           type: number
@@ -5230,6 +5272,23 @@ components:
       - gain_core_seconds
       - cost_core_seconds
       - copy_seconds
+      type: object
+    PlannedVM:
+      description: PlannedVM is what the cluster's plan does with one VM.
+      properties:
+        id:
+          description: of the plan
+          type: string
+        step:
+          description: step counts from 1. It and To are absent if the plan does not migrate the VM.
+          type: integer
+        to:
+          type: string
+        summary:
+          description: summary says that in one sentence.
+          type: string
+      required:
+      - summary
       type: object
     Power:
       description: Power says whether this host may sleep, and which others do.
@@ -6211,8 +6270,11 @@ components:
         used_bytes:
           type: integer
         growth_bytes_per_day:
-          description: The lasting growth. It is absent in the first four days.
+          description: The lasting growth, which is absent in the first four days, or that of the last hours if it fills the pool sooner.
           type: integer
+        surge:
+          description: The growth is that of the last hours, which justifies no purchase.
+          type: boolean
         slowest_bytes_per_day:
           description: The slowest and the fastest growth in a third of the days on which that figure rests.
           type: integer

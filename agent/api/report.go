@@ -22,6 +22,8 @@ type ClusterReport struct {
 	Hosts []HostReport `json:"hosts"` // sorted by name
 	// Assessment is absent if the answering agent is of an earlier release.
 	Assessment *Assessment `json:"assessment,omitempty"`
+	// Problems are the open warnings and critical problems, the most severe first.
+	Problems []HealthProblem `json:"problems,omitempty"`
 }
 
 // HostReport is the report of one host. If it did not answer, Problem says why, and Report
@@ -74,7 +76,8 @@ type MoveSum struct {
 	Failed   int `json:"failed"`
 	Measured int `json:"measured"` // the number of migrations that the other figures cover
 	// PredictedCS is the contention that they were to avoid. AvoidedCS is what they avoided,
-	// or would have avoided, by what was measured afterwards.
+	// or would have avoided, by what was measured afterwards. In a ClusterReport, that of advice includes the host's
+	// part in the benefit of the plan, which also estimates the demand that a full host hides.
 	PredictedCS float64 `json:"predicted_core_seconds"`
 	AvoidedCS   float64 `json:"avoided_core_seconds"`
 	// ContentionCS is the contention that there was while moves were advised.

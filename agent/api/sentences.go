@@ -23,16 +23,34 @@ func (r Reservation) Purpose() string {
 	return "the host"
 }
 
-// Summary says in one sentence whether the cluster can lose a host.
-func (c Capacity) Summary() string {
-	var needed, tied []string
+// listShortHosts names the hosts whose failure the cluster cannot tolerate, apart from VMs that are tied to them.
+func (c Capacity) listShortHosts() (hosts []string) {
 	for _, l := range c.Hosts {
 		isOnlyTied := len(l.Homeless) > 0 && !slices.ContainsFunc(l.Homeless, func(vm HomelessVM) bool { return !vm.IsTied })
-		for i := 0; isOnlyTied && i < len(l.Homeless); i++ {
-			tied = append(tied, l.Homeless[i].Name)
-		}
 		if !l.Fits && !isOnlyTied {
-			needed = append(needed, l.Name)
+			hosts = append(hosts, l.Name)
+		}
+	}
+	return hosts
+}
+
+// listShortZones names the zones whose VMs the other hosts lack the capacity for.
+func (c Capacity) listShortZones() (zones []string) {
+	for _, l := range c.Zones {
+		if slices.ContainsFunc(l.Homeless, func(vm HomelessVM) bool { return !vm.IsBound }) {
+			zones = append(zones, "zone "+l.Name)
+		}
+	}
+	return zones
+}
+
+// Summary says in one sentence whether the cluster can lose a host, and a zone.
+func (c Capacity) Summary() string {
+	needed, zones := c.listShortHosts(), c.listShortZones()
+	var tied []string
+	for _, l := range c.Hosts {
+		for _, vm := range l.Homeless {
+			tied = append(tied, vm.Name)
 		}
 	}
 	switch {
@@ -42,14 +60,43 @@ func (c Capacity) Summary() string {
 		return "N+1 unknown: the hosts have not checked all VMs within the time limit. Run `headroom health` to look for slow hosts or storage."
 	case len(c.Unplaced) > 0:
 		return fmt.Sprintf("N+1 not met: even with all hosts up, there is no place for %s.", countNoun(len(c.Unplaced), "VM"))
+	case len(needed) == 0 && len(zones) > 0:
+		return "N+1 not met for zones: the cluster cannot tolerate the failure of " + names.ListFew(zones) + "."
 	case len(needed) == 0 && len(tied) > 0:
-		return "N+1 holds except for VMs that a pin, a host rule, or local disks or devices tie to their hosts: " + names.ListFew(tied) + "."
+		return "N+1 holds except for VMs that a pin, a host rule, anti-affinity, or local disks or devices tie to their hosts: " + names.ListFew(tied) + "."
 	case len(needed) == 0:
 		return "N+1 OK: the cluster can tolerate the failure of any single host."
 	case len(needed) > 3:
 		return fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed))
 	}
 	return "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "."
+}
+
+// DescribeScarcest names the resource of which least remains after a failure; empty: none is known.
+func (c Capacity) DescribeScarcest() (sentence string) {
+	most := 0.0
+	for i, l := range slices.Concat(c.Hosts, c.Zones) {
+		if l.Share == nil || *l.Share <= most || len(c.Silent)+len(c.Unplaced) > 0 {
+			continue
+		}
+		if i >= len(c.Hosts) {
+			l.Name = "zone " + l.Name
+		}
+		most = *l.Share
+		sentence = fmt.Sprintf("The scarcest resource is %s: without %s, the VMs need %.0f %% of what remains.",
+			Resource(l.Scarcest).nameCapacity(), l.Name, 100*most)
+	}
+	return sentence
+}
+
+func (r Resource) nameCapacity() string {
+	switch r {
+	case ResourceCPU:
+		return "CPU"
+	case ResourceDisk, ResourceNetwork:
+		return string(r) + " bandwidth"
+	}
+	return string(r)
 }
 
 // Explain says in whole sentences what the answer leaves out, and what it takes for granted.
@@ -128,7 +175,7 @@ func (l Loss) ExplainDrain() (sentences []string) {
 
 // Explain says in whole sentences what else bears on the drain.
 func (p DrainPlan) Explain() (sentences []string) {
-	sentences = p.HA.Explain()
+	sentences = append(p.describeDestinations(), p.HA.Explain()...)
 	if len(p.During) > 0 {
 		sentences = append(sentences, "These hosts are drained at the same time, and take no VM: "+strings.Join(p.During, ", ")+".")
 	}
@@ -146,6 +193,22 @@ func (p DrainPlan) Explain() (sentences []string) {
 		return slices.Concat(sentences, p.Shutdown.Without(NeededByGuests).Explain(), p.Notes)
 	}
 	return slices.Concat(sentences, p.Quorum.Explain(), p.Notes)
+}
+
+// HasTimedOut reports whether it is unknown for some VM whether it can leave.
+func (p DrainPlan) HasTimedOut() bool {
+	return slices.ContainsFunc(p.Moves, func(m DrainMove) bool { return m.HasTimedOut })
+}
+
+func (p DrainPlan) describeDestinations() []string {
+	var parts []string
+	for _, d := range p.Destinations {
+		parts = append(parts, fmt.Sprintf("%.1f GiB on %s", d.FreeMiB/1024, d.Host))
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	return []string{"Memory left for VMs afterwards: " + names.ListFew(parts) + "."}
 }
 
 func (p DrainPlan) describeRepair() string {
@@ -167,11 +230,24 @@ func (q QuorumCheck) Explain() (sentences []string) {
 	return []string{"Warning: " + q.Risk + ". Bring more voters online before you reboot it: without a quorum, HA may reset the other hosts."}
 }
 
-// Describe says what to expect.
+// Describe says what to expect, beginning with the scarcest resource.
 func (w DrainWindow) Describe() string {
 	contention := "no added contention"
 	if w.ContentionCS >= 1 {
 		contention = fmt.Sprintf("%.0f core-seconds of contention", w.ContentionCS)
 	}
-	return fmt.Sprintf("%s, and the fullest destination peaks at %.0f %%", contention, 100*w.PeakShare)
+	if w.Resource == "" && w.MemoryShare == 0 { // an earlier release
+		return fmt.Sprintf("%s, and the fullest destination peaks at %.0f %%", contention, 100*w.PeakShare)
+	}
+	describe := func(r Resource, share float64) string {
+		return fmt.Sprintf("%.0f %% of their %s", 100*share, r.nameCapacity())
+	}
+	loads := []string{describe(ResourceMemory, w.MemoryShare), describe(w.Resource, w.PeakShare)}
+	if w.PeakShare > w.MemoryShare {
+		slices.Reverse(loads)
+	}
+	if w.Resource == "" || w.Resource == ResourceMemory {
+		loads = loads[:1]
+	}
+	return "the destinations reach up to " + strings.Join(loads, " and ") + ", with " + contention
 }

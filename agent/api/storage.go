@@ -33,8 +33,10 @@ const (
 type StorageSpace struct {
 	CapacityBytes int64 `json:"capacity_bytes"`
 	UsedBytes     int64 `json:"used_bytes"`
-	// The lasting growth. It is absent in the first four days.
+	// The lasting growth, which is absent in the first four days, or that of the last hours if it fills the pool sooner.
 	GrowthBytesPerDay *int64 `json:"growth_bytes_per_day,omitempty"`
+	// The growth is that of the last hours, which justifies no purchase.
+	IsSurge bool `json:"surge,omitempty"`
 	// The slowest and the fastest growth in a third of the days on which that figure rests.
 	SlowestBytesPerDay int64 `json:"slowest_bytes_per_day,omitempty"`
 	FastestBytesPerDay int64 `json:"fastest_bytes_per_day,omitempty"`

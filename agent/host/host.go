@@ -115,6 +115,8 @@ type Memory struct {
 	MergedMiB float64 `json:"merged_mib,omitempty"`
 	// HugePages are set aside from TotalMiB, and not part of AvailableMiB.
 	HugePages []HugePages `json:"huge_pages,omitempty"`
+	// IsPreallocated is true if each VM gets all its memory at its start, so that none can run out of it later.
+	IsPreallocated bool `json:"-"`
 }
 
 // FreeForVMsMiB is AvailableMiB with what the cache of ZFS would give back.

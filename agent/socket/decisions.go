@@ -62,6 +62,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 		at := r.LastAt.Add(d.ContentionAt).UTC() // a repeated decision has the figures of its last round
 		out.ContentionAt, out.Resource = &at, d.Resource
 	}
+	out.Relieves = api.Resource(d.RelievedResource)
 	if e := d.Evaluation; e != nil {
 		out.GainCS, out.CostCS = api.KnownOrNil(float64(e.Gain)), api.KnownOrNil(float64(e.Cost.Total))
 	}

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -25,7 +26,13 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 		return api.Explanation{}, fmt.Errorf("VM %s: %w: there was no planning round yet", what, api.ErrNotFound)
 	}
 	out := s.newExplanation(&d, what)
-	if text := d.Decision.ExplainVM(vm.ID, s.opts.Policy()); isHere && text != "" {
+	mayMigrate := isHere && !slices.Contains(host.Outgoing, vm.ID)
+	if mayMigrate && s.opts.Advisor != nil {
+		out.Plan = s.opts.Advisor.ExplainVM(context.Background(), &vm)
+	}
+	if out.IsSuperseded() {
+		out.Text = slices.Insert(out.Text, 0, out.Plan.Summary, "The rest is one planning round of its host, which does not show the plan's other steps.")
+	} else if text := d.Decision.ExplainVM(vm.ID, s.opts.Policy()); isHere && text != "" {
 		out.Text = slices.Insert(out.Text, 0, "About "+vm.Name+": "+text+".")
 	}
 	if isHere && vm.Policy.Pin != "" {

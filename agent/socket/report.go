@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/internal/analysis/assessment"
 	"headroom/agent/internal/analysis/queries"
 	"headroom/agent/records"
 	"headroom/internal/natural"
@@ -147,5 +148,11 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.HostReport) int { return natural.Compare(a.Name, b.Name) })
 	assessing.Wait()
+	assessment.SharePlanBenefit(out.Assessment, out.Hosts)
+	for _, p := range s.Health().Problems {
+		if p.Severity != api.SeverityInfo && p.ClearSince.IsZero() {
+			out.Problems = append(out.Problems, p)
+		}
+	}
 	return out
 }

@@ -126,7 +126,7 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool
 	if c.Scenario != nil {
 		cli.WriteRow(w, "What if: "+c.Scenario.String()+".")
 	}
-	cli.WriteRow(w, c.Summary())
+	cli.WriteRow(w, strings.TrimSpace(c.Summary()+"\n"+c.DescribeScarcest()))
 	if len(c.Unplaced) > 0 { // the tables would leave them out
 		for i, vm := range c.Unplaced {
 			if verbose || i == 0 {

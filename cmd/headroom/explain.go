@@ -30,8 +30,9 @@ func (c *explainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain VM|DECISION",
 		Short: "Explain why a VM migrated or stayed, or why it was slow",
-		Long: `Explain why a VM migrated or stayed. Give a VM for the latest decision about it, or the
-ID of a decision. Some minutes after a migration, the output also says whether it helped.
+		Long: `Explain why a VM migrated or stayed. Give the ID of a decision, or a VM for its step in
+"headroom plan" or else the latest decision about it.
+Some minutes after a migration, the output also says whether it helped.
 --verbose adds the deciding factor, what would have changed the decision, and why other
 hosts refused.
 
@@ -73,6 +74,11 @@ func (c *explainCmd) explainSlowness(ctx context.Context, vm string) error {
 }
 
 func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
+	if !isDecisionID(what) {
+		endProgress := cli.ShowProgress(c.errOut, "Computing the plan")
+		_, _ = c.useClient().ClusterPlan(ctx) // the VM's host explains the newest plan, or its own decision without one
+		endProgress()
+	}
 	var arrival, pin string
 	x, err := queryVM(ctx, c.env, what, func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
 		x, err := client.Explain(ctx, vm)
@@ -93,7 +99,11 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 			writeLines(w, summariseExplanation(&x, pin))
 			return
 		}
-		writeLines(w, clustertext.ListReasons(&x.Decision, x.Text))
+		if x.IsSuperseded() {
+			writeLines(w, x.Text)
+		} else {
+			writeLines(w, clustertext.ListReasons(&x.Decision, x.Text))
+		}
 		cli.WriteRow(w, "Decision: "+x.Decision.ID)
 		cli.WriteRow(w, learnedLine(x.Learned))
 	})
@@ -102,12 +112,17 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 // summariseExplanation returns the decision, what it means for the VM in question, and its outcome.
 func summariseExplanation(x *api.Explanation, pin string) []string {
 	d := &x.Decision
+	footer := []string{"", "Decision: " + d.ID + " at " + display.Time(d.LastAt) + "; --verbose shows its figures."}
 	var lines []string
 	isAboutOther := x.VM != "" && x.VM != d.VMName && x.VM != d.VM
 	i := slices.IndexFunc(d.Considered, func(o api.Considered) bool { return o.VM == x.VM && o.Host == "" && o.Kind != "" })
 	switch {
-	case pin != "":
+	case pin != "" && (x.Plan == nil || x.Plan.Step == 0):
 		lines = append(lines, pin)
+	case x.IsSuperseded():
+		return append([]string{x.Plan.Summary}, footer...)
+	case x.Plan != nil && !isAboutOther && d.Action == "wait-approval":
+		lines = append(lines, x.Plan.Summary)
 	case isAboutOther && i >= 0:
 		lines = append(lines, x.VM+" stays: "+d.Considered[i].Reason+".")
 	case isAboutOther && d.VM != "":
@@ -126,7 +141,7 @@ func summariseExplanation(x *api.Explanation, pin string) []string {
 	case x.OutcomeDue != nil:
 		lines = append(lines, "Its outcome will be measured by "+display.Time(*x.OutcomeDue)+".")
 	}
-	return append(lines, "", "Decision: "+d.ID+" at "+display.Time(d.LastAt)+"; --verbose shows its figures.")
+	return append(lines, footer...)
 }
 
 // summariseDecision returns a decision in one sentence, and the first refusals if no host takes its VM.

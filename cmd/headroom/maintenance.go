@@ -25,6 +25,9 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 	if c.leavesToHA && plan.HA != nil {
 		fits = plan.HA.Fits
 	}
+	if err == nil && !fits && plan.HasTimedOut() {
+		return fmt.Errorf("%w: it is unknown whether a drain would empty %s", api.ErrConflict, c.findTarget())
+	}
 	if err == nil && !fits {
 		err = fmt.Errorf("%w: a drain would not empty %s", api.ErrConflict, c.findTarget())
 	}
@@ -47,7 +50,7 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 	writeUnreachable(w, p.Silent)
 }
 
-// writeDrainMigrations returns how many VMs would leave.
+// writeDrainMigrations returns how many VMs would leave; 0 if that is unknown.
 func writeDrainMigrations(w io.Writer, p *api.DrainPlan) (leaving int) {
 	cli.WriteRow(w, "VM", "TO", "COPY", "NOTE")
 	for _, m := range p.Moves {
@@ -55,6 +58,10 @@ func writeDrainMigrations(w io.Writer, p *api.DrainPlan) (leaving int) {
 		if m.To != "" {
 			leaving++
 		}
+	}
+	if p.HasTimedOut() {
+		cli.WriteRow(w, "\nIt is unknown how many VMs would leave.")
+		return 0
 	}
 	cli.WriteRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), display.Seconds(p.TakesS)))
 	return leaving

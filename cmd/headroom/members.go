@@ -24,8 +24,7 @@ departed or replaced. GOSSIP is the status in Serf, where "left" only means that
 has stopped cleanly.
 
 PRESSURE is the forecast peak of a host's demand (P90) as a share of its capacity.
-MIN-SLOTS says how many more VMs of each size the host could take if they used all their
-vCPUs; "headroom cluster" counts typical VMs. DIGEST-AGE is the age of both values.`,
+DIGEST-AGE is the age of that value. "headroom cluster" shows each host's free slots.`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			members, err := c.useClient().Members(cmd.Context())
@@ -43,7 +42,7 @@ vCPUs; "headroom cluster" counts typical VMs. DIGEST-AGE is the age of both valu
 }
 
 func membersTable(w *tabwriter.Writer, members []api.Member) {
-	cli.WriteRow(w, "NAME", "ADDRESS", "STATE", "GOSSIP", "PRESSURE", "MIN-SLOTS", "INCOMING", "DIGEST-AGE(s)", "RTT(ms)", "NOTE")
+	cli.WriteRow(w, "NAME", "ADDRESS", "STATE", "GOSSIP", "PRESSURE", "INCOMING", "DIGEST-AGE(s)", "RTT(ms)", "NOTE")
 	for _, m := range members {
 		note := ""
 		if m.Self {
@@ -52,9 +51,9 @@ func membersTable(w *tabwriter.Writer, members []api.Member) {
 		state := display.DescribeState(m.HostState())
 		note = joinNotes(note, state.Detail)
 		if !m.HostState().CanAnswer() { // its last digest is no capacity
-			m.Free, m.Pressure = nil, nil
+			m.Pressure = nil
 		}
-		cli.WriteRow(w, m.Name, m.Addr, state.Text, m.Status, display.Optional(m.Pressure, "%.2f"), display.FreeSlots(m.Free), itoa(m.Incoming),
+		cli.WriteRow(w, m.Name, m.Addr, state.Text, m.Status, display.Optional(m.Pressure, "%.2f"), itoa(m.Incoming),
 			display.Optional(m.DigestAgeS, "%.0f"), display.Optional(m.RTTMS, "%.2f"), display.OrAbsent(note))
 	}
 }

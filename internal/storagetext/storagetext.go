@@ -66,7 +66,7 @@ func newRow(name, host string, s *api.StorageSpace) Row {
 	if s.IsFull {
 		row.FullIn = "now"
 	} else if s.FullInS > 0 {
-		row.FullIn = formatDays(s.FullInS)
+		row.FullIn = formatTimeLeft(s.FullInS)
 	}
 	return row
 }
@@ -78,7 +78,7 @@ func DescribeSpace(s *api.StorageSpace) string {
 	}
 	text := fmt.Sprintf("is %s full (%s free)", formatShare(s), formatFree(s))
 	if s.FullInS > 0 && s.GrowthBytesPerDay != nil && s.UsedBytes < s.CapacityBytes {
-		text += fmt.Sprintf(", grows by %s, and will be full in %s", formatGrowth(*s.GrowthBytesPerDay), formatDays(s.FullInS))
+		text += fmt.Sprintf(", grows by %s, and will be full in %s", formatGrowth(*s.GrowthBytesPerDay), formatTimeLeft(s.FullInS))
 	}
 	return text
 }
@@ -117,14 +117,18 @@ func formatBytes(bytes int64) string {
 	return fmt.Sprintf("%.1f %ciB", value, prefixes[0])
 }
 
-func formatDays(seconds int64) string {
-	const secondsPerDay = 24 * 60 * 60
-	switch days := seconds / secondsPerDay; days {
-	case 0:
-		return "less than a day"
-	case 1:
+func formatTimeLeft(seconds int64) string {
+	const secondsPerHour, hoursPerDay = 60 * 60, 24
+	switch hours := seconds / secondsPerHour; {
+	case hours == 0:
+		return "less than an hour"
+	case hours == 1:
+		return "1 hour"
+	case hours < hoursPerDay:
+		return fmt.Sprintf("%d hours", hours)
+	case hours < 2*hoursPerDay:
 		return "1 day"
 	default:
-		return fmt.Sprintf("%d days", days)
+		return fmt.Sprintf("%d days", hours/hoursPerDay)
 	}
 }

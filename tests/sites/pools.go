@@ -52,7 +52,7 @@ func WatchPools(t *testing.T, pools []poolmodel.Pool) [][]bool {
 		h := s.AddHostWithoutAgent(spec)
 		s.skipTime(poolmodel.Hours, time.Hour, func(hour int) {
 			for _, p := range Ask[api.Health](h, "GET /health", nil).Problems {
-				if (p.Code == "storage_space_low" || p.Code == "storage_full") && p.ClearSince.IsZero() {
+				if (p.Code == "storage_space_low" || p.Code == "storage_filling" || p.Code == "storage_full") && p.ClearSince.IsZero() {
 					byName[p.Subject][hour] = true
 				}
 			}

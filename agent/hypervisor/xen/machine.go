@@ -49,7 +49,7 @@ func (h *Host) Machine() (host.CPU, host.Memory, error) {
 	cpu := host.CPU{Online: p.threads, Threads: threads, Physical: cores, Busy: h.idle.busy(time.Now(), p.threads, sum)}
 	cpu.Cores = cpu.CountCores()
 	total := float64(p.pages) / pagesPerMiB
-	return cpu, host.Memory{TotalMiB: total, CapacityMiB: total, AvailableMiB: float64(p.freePages) / pagesPerMiB}, nil
+	return cpu, host.Memory{TotalMiB: total, CapacityMiB: total, AvailableMiB: float64(p.freePages) / pagesPerMiB, IsPreallocated: true}, nil
 }
 
 // LogsPVMemory reports whether Xen can note what a paravirtualised VM writes to its memory.

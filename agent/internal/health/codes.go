@@ -29,8 +29,10 @@ const (
 	StorageSlow         Code = "shared_storage_slow"
 	DiskAdvice          Code = "disk_migration_advised"
 	OvercommitTooLow    Code = "memory_overcommit_too_low"
+	MemoryLow           Code = "memory_low"
 	FailoverLost        Code = "n_plus_1_lost"
 	StorageFull         Code = "storage_full"
+	StorageFilling      Code = "storage_filling"
 	SpaceLow            Code = "storage_space_low"
 	SharedSpaceLow      Code = "shared_storage_space_low"
 	MetadataLow         Code = "thin_metadata_low"
@@ -106,11 +108,15 @@ var kinds = map[Code]kind{
 		remedy: "`headroom plan` shows the step; `headroom approve VM` on {host} starts it, and copies the disks"},
 	OvercommitTooLow: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 4, mayRecur: true,
 		remedy: "if `headroom status` there shows enough available memory, set that value on all hosts, and run `systemctl restart headroom`"},
+	MemoryLow: {severity: api.SeverityWarning, beginDelay: 2, endDelay: 10, window: 10, mayRecur: true,
+		remedy: "run `headroom plan` to see whether a VM can leave {host}; otherwise stop or shrink a VM or another process there"},
 	// N+1 is calculated once in ten checks. Two results must agree, because one may catch a passing state.
 	FailoverLost: {severity: api.SeverityWarning, beginDelay: 12, endDelay: 4, mayRecur: true,
 		remedy: "run `headroom capacity`: it names the VMs and what they lack; if a few migrations restore N+1, `headroom plan` has them"},
 	StorageFull: {severity: api.SeverityCritical, endDelay: 2,
 		remedy: "VMs cannot write: extend the storage, raise its quota, or delete unused images, snapshots or backups; then resume paused VMs"},
+	StorageFilling: {severity: api.SeverityCritical, endDelay: 10, mayRecur: true,
+		remedy: "stop what is writing, such as a log or a backup, or extend the storage now: VMs cannot write once it is full"},
 	SpaceLow: {severity: api.SeverityWarning, endDelay: 6, mayRecur: true,
 		remedy: "extend the pool, delete unused images, snapshots or backups, or run `headroom plan` on {host} to see whether a VM can leave"},
 	SharedSpaceLow: {severity: api.SeverityWarning, beginDelay: 2, endDelay: 6, mayRecur: true,

@@ -39,6 +39,8 @@ type HostFacts struct {
 	RunningVMs map[string]string `json:"running_vms,omitempty"`
 	// UnprotectedVMs counts those that would fit on no other host, although nothing ties them to this one.
 	UnprotectedVMs int `json:"unprotected_vms,omitempty"`
+	// ShortZones are those whose failure the cluster cannot tolerate, if this host watches that.
+	ShortZones []string `json:"short_zones,omitempty"`
 	// Ceph is nil if this host cannot ask a Ceph cluster.
 	Ceph *cephstate.Health `json:"ceph,omitempty"`
 	// ShortRunway says when the cluster runs out of capacity, if this host watches that and it is soon.

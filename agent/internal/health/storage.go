@@ -15,8 +15,9 @@ func FindLowLocalPools(pools []api.StoragePool) (found []Problem) {
 		}
 		if pool.Metadata != nil && pool.Metadata.IsLow {
 			text := "the metadata of thin pool " + pool.Name + " " + storagetext.DescribeSpace(pool.Metadata)
-			if pool.Metadata.IsFull && !pool.Data.IsFull { // the warning stays, for its own remedy
-				found = append(found, Problem{Code: StorageFull, Subject: pool.Name, Text: text})
+			code := chooseSpaceCode(pool.Metadata, MetadataLow)
+			if code != MetadataLow && !pool.Data.IsFull { // the warning stays, for its own remedy
+				found = append(found, Problem{Code: code, Subject: pool.Name, Text: text})
 			}
 			found = append(found, Problem{Code: MetadataLow, Subject: pool.Name, Text: text})
 		}
@@ -41,6 +42,9 @@ func (s *clusterSurvey) findLowSharedPools() (found []Problem) {
 func chooseSpaceCode(space *api.StorageSpace, warning Code) Code {
 	if space.IsFull {
 		return StorageFull
+	}
+	if storagespace.FillsWithinHours(space) {
+		return StorageFilling
 	}
 	return warning
 }

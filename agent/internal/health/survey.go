@@ -32,8 +32,8 @@ func listSorted(list []string) string { return names.ListFew(slices.Sorted(slice
 
 func (s *clusterSurvey) findProblems() []Problem {
 	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
-		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findShortRunway(), s.findUnknownRunway(),
-		s.findStorageProblems())
+		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findLostZoneFailover(), s.findShortRunway(),
+		s.findUnknownRunway(), s.findStorageProblems())
 }
 
 // listLocalProblems lets each host speak only for itself.
@@ -154,6 +154,21 @@ func (s *clusterSurvey) findLostFailover() []Problem {
 		return nil
 	}
 	return []Problem{{Code: FailoverLost, Text: "N+1 is not met: the cluster cannot tolerate the failure of " + listSorted(hosts)}}
+}
+
+// findLostZoneFailover has its own subject, so that a site can silence it and still learn of a shortage for single hosts.
+func (s *clusterSurvey) findLostZoneFailover() []Problem {
+	for _, a := range s.answers {
+		var zones []string
+		for _, zone := range a.ShortZones {
+			zones = append(zones, "zone "+zone)
+		}
+		if len(zones) > 0 {
+			text := "N+1 is not met for zones: the cluster cannot tolerate the failure of " + listSorted(zones)
+			return []Problem{{Code: FailoverLost, Subject: "zones", Text: text}}
+		}
+	}
+	return nil
 }
 
 func (s *clusterSurvey) findShortRunway() []Problem {

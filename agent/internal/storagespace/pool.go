@@ -52,6 +52,7 @@ type Space struct {
 	HasHistory bool
 	// FullIn is when the growth, with recurring peaks such as backups, reaches the capacity; 0: not foreseeably.
 	FullIn time.Duration
+	Surge  Surge
 	Verdict
 }
 

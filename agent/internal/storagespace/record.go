@@ -35,9 +35,11 @@ type spaceRecord struct {
 	series
 	Verdict
 	MaxCapacity int64 `json:"max_capacity"`
+
+	recent recentLevels
 }
 
-func (r *record) addReading(now time.Time, in *reading) {
+func (r *record) addReading(now time.Time, in *reading, isArriving bool) {
 	current := periodOf(now)
 	pool := Pool{Name: in.Name, Locations: in.locations, Devices: in.Devices, IsShared: in.IsShared, IsThick: in.IsThick, ReadAt: now}
 	pool.StaleBytes = in.StaleBytes
@@ -50,11 +52,14 @@ func (r *record) addReading(now time.Time, in *reading) {
 	}
 	pool.Data = r.Data.addUse(current, r.Estimate.filterCapacity(now, in), in.Used, departed)
 	pool.Data.IsFull = pool.Data.IsFull || in.IsFull
+	r.Data.addSurge(now, &pool.Data, isArriving && !in.IsShared)
 	if in.MetadataCapacity > 0 {
 		pool.Metadata = r.Metadata.addUse(current, in.MetadataCapacity, in.MetadataUsed, nil)
+		r.Metadata.addSurge(now, &pool.Metadata, isArriving)
 	}
 	if in.IsThick {
 		pool.Data.Verdict = Verdict{}
+		pool.Data.Surge = Surge{}
 	}
 	r.Locations = in.locations
 	r.latest = pool

@@ -26,7 +26,7 @@ func Describe(pools []Pool, host string, findVMName func(id string) string) []ap
 			pool.Metadata = new(describeSpace(p.Metadata))
 		}
 		for _, vm := range p.VMs[:min(len(p.VMs), maxGrowingVMs)] {
-			if vm.BytesPerDay > minGrowthShare*p.Data.Growth.PerDay {
+			if vm.BytesPerDay > minGrowthShare*max(p.Data.Growth.PerDay, p.Data.Surge.PerDay) {
 				pool.GrowingVMs = append(pool.GrowingVMs, api.DiskGrowth{Name: findVMName(vm.ID), GrowthBytesPerDay: int64(vm.BytesPerDay)})
 			}
 		}
@@ -41,6 +41,12 @@ func describeSpace(s Space) api.StorageSpace {
 	if s.HasHistory {
 		out.GrowthBytesPerDay = new(int64(s.Growth.PerDay))
 		out.SlowestBytesPerDay, out.FastestBytesPerDay = int64(s.Growth.Low), int64(s.Growth.High)
+	}
+	if surge := s.Surge; surge.FullIn > 0 && (s.FullIn == 0 || surge.FullIn < s.FullIn) {
+		rate := int64(surge.PerDay)
+		out.GrowthBytesPerDay, out.SlowestBytesPerDay, out.FastestBytesPerDay = &rate, rate, rate
+		out.FullInS = int64(surge.FullIn.Seconds())
+		out.IsLow, out.IsSurge = true, true
 	}
 	return out
 }
@@ -84,10 +90,13 @@ func isValid(s *api.StorageSpace) bool {
 	return s.CapacityBytes > 0 && s.UsedBytes >= 0 && s.FullInS >= 0 && (s.GrowthBytesPerDay == nil || *s.GrowthBytesPerDay >= 0)
 }
 
-// tellsMore prefers a full pool, then a warning, and then a known trend: a host may have joined recently.
+// tellsMore prefers the more severe problem, and then a known trend: a host may have joined recently.
 func tellsMore(a, b *api.StorageSpace) bool {
 	if a.IsFull != b.IsFull {
 		return a.IsFull
+	}
+	if FillsWithinHours(a) != FillsWithinHours(b) {
+		return FillsWithinHours(a)
 	}
 	if a.IsLow != b.IsLow {
 		return a.IsLow

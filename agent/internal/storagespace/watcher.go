@@ -26,13 +26,14 @@ type Store interface {
 	PutBlob(name string, value []byte) error
 }
 
-// Watcher follows the pools of a host. One goroutine calls Observe and Save, and any may call Pools.
+// Watcher follows the pools of a host. One goroutine calls SetArriving, Observe and Save, and any may call Pools.
 type Watcher struct {
-	store   Store
-	log     *slog.Logger
-	records []record
-	savedAt time.Time
-	pools   atomic.Pointer[[]Pool]
+	store      Store
+	log        *slog.Logger
+	records    []record
+	savedAt    time.Time
+	isArriving bool
+	pools      atomic.Pointer[[]Pool]
 }
 
 // Open reads the stored history. If that fails, it starts without one.
@@ -53,12 +54,15 @@ func Open(store Store, log *slog.Logger) *Watcher {
 // Pools returns the pools as last observed, by name. Callers must not change them.
 func (w *Watcher) Pools() []Pool { return *w.pools.Load() }
 
+// SetArriving says whether VMs are migrating to this host. The space for their disks was checked, so it is no Surge.
+func (w *Watcher) SetArriving(isArriving bool) { w.isArriving = isArriving }
+
 // Observe takes one reading of the pools.
 func (w *Watcher) Observe(now time.Time, pools []platform.StoragePool) {
 	var next []record
 	for _, in := range groupBySpace(pools) {
 		r := w.takeRecord(in.locations)
-		r.addReading(now, &in)
+		r.addReading(now, &in, w.isArriving)
 		next = append(next, r)
 	}
 	next = append(next, w.records...)

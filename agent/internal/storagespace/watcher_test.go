@@ -134,7 +134,7 @@ func TestRandomPools(t *testing.T) {
 		var history record
 		var warnings []bool
 		for hour, used := range truth.Used {
-			history.addReading(start.Add(time.Duration(hour)*time.Hour), &reading{StoragePool: newPool(min(1, used), 1)})
+			history.addReading(start.Add(time.Duration(hour)*time.Hour), &reading{StoragePool: newPool(min(1, used), 1)}, false)
 			warnings = append(warnings, history.latest.NeedsSpace())
 		}
 		if truth.IsWarned(warnings) {

@@ -35,13 +35,19 @@ func previewDrain(ctx context.Context, client *api.Client, a actions.Arguments) 
 	leaving := 0
 	for _, m := range plan.Moves {
 		note := strings.Trim(m.Reason+"; "+m.Note, "; ")
-		p.Table.Rows = append(p.Table.Rows, historytext.Row{Cells: []string{m.Name, cmp.Or(m.To, "(stays)"), display.OptionalSeconds(m.CopyS), note}})
+		to := cmp.Or(m.To, "(stays)")
+		if m.HasTimedOut {
+			to = display.Absent
+		}
+		p.Table.Rows = append(p.Table.Rows, historytext.Row{Cells: []string{m.Name, to, display.OptionalSeconds(m.CopyS), note}})
 		if m.To != "" {
 			leaving++
 		}
 	}
 	p.Summary = fmt.Sprintf("%d of %s would leave, in about %s.", leaving, display.Count(len(plan.Moves), "VM"), display.Seconds(plan.TakesS))
-	if leaving > 0 {
+	if plan.HasTimedOut() {
+		p.Summary = "It is unknown how many VMs would leave."
+	} else if leaving > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("For %s from %s: %s.", display.RoughDuration(plan.ForS), display.Minute(plan.Now.From), plan.Now.Describe()))
 	}
 	if plan.Others != nil {

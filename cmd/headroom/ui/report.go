@@ -28,6 +28,10 @@ const (
 )
 
 func newReportBody(r *api.ClusterReport, capacity *api.Capacity) reportBody {
+	if len(capacity.Hosts) > 0 { // the summary has a newer verdict on N+1
+		r = new(*r)
+		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p api.HealthProblem) bool { return p.Code == "n_plus_1_lost" })
+	}
 	body := reportBody{Report: historytext.NewReportWithRunway(r, capacity.Runway, reportPageRows), Summary: newReportSummary(r, capacity)}
 	inSummary := slices.Concat(body.Benefit, body.Risks, body.Summary.Runway.Sentences)
 	body.Findings = slices.DeleteFunc(body.Findings, func(finding string) bool { return slices.Contains(inSummary, finding) })

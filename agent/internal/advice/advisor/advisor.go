@@ -97,7 +97,7 @@ func (a *Advisor) ComputePlan(ctx context.Context) (api.ClusterPlan, error) {
 	}
 	plan := describePlan(&result, replies)
 	isPartial := plan.IsTruncated || slices.ContainsFunc(replies, func(r snapshotReply) bool { return r.Missing != nil && r.Host.CanAnswer() })
-	a.known.addPlan(knownPlan{Migrations: plan.ListMoves(), Layout: layout, IsPartial: isPartial})
+	a.known.addPlan(knownPlan{Migrations: plan.ListMoves(), Layout: layout, IsPartial: isPartial, steps: plan.Steps})
 	return plan, nil
 }
 

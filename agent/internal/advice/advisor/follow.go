@@ -32,9 +32,7 @@ type followedPlan struct {
 
 // hasExpired reports whether the plan is too old for a layout. Where VMs come and go, that changes all the time.
 func (f *followedPlan) hasExpired(layout failover.Layout) bool {
-	age := f.Age + time.Since(f.recalledAt)
-	isOld := !f.IsKnown || age >= replanInterval || f.Layout != layout && age >= followInterval
-	return isOld && time.Since(f.triedAt) >= followInterval
+	return f.isOutdated(layout, time.Since(f.recalledAt)) && time.Since(f.triedAt) >= followInterval
 }
 
 // FollowPlan makes the advice of a round agree with the cluster's plan, so that no two hosts count on the same free

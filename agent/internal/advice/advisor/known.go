@@ -23,6 +23,8 @@ const (
 
 type recallRequest struct {
 	ID string `json:"id,omitempty"` // empty: the newest
+	// WhyOf asks for the cause of a VM's step.
+	WhyOf planner.VMID `json:"why_of,omitempty"`
 }
 
 // knownPlan is a plan that a host has computed. The zero value is none.
@@ -33,7 +35,10 @@ type knownPlan struct {
 	Layout     failover.Layout `json:"layout"`
 	// IsPartial is true if it is truncated, or leaves out a live host.
 	IsPartial bool `json:"partial,omitempty"`
+	// Why answers recallRequest.WhyOf. Agents of earlier releases send none.
+	Why string `json:"why,omitempty"`
 
+	steps []api.PlanStep // nil unless this host has computed it
 	// isForDrain is true for the repair of a drain, which is only found by its ID.
 	isForDrain bool
 	id         string
@@ -43,6 +48,12 @@ type knownPlan struct {
 func (p *knownPlan) isValidAnswer(id string) bool {
 	isWellFormed := len(p.Migrations) <= 2*clusterplan.MaxSteps && !slices.ContainsFunc(p.Migrations, isMalformed)
 	return p.IsKnown && p.Age >= 0 && isWellFormed && (id == "" || id == api.PlanID(p.Migrations))
+}
+
+// isOutdated reports whether the plan is too old for a layout, some time after it was recalled.
+func (p *knownPlan) isOutdated(layout failover.Layout, later time.Duration) bool {
+	age := p.Age + later
+	return !p.IsKnown || age >= replanInterval || p.Layout != layout && age >= followInterval
 }
 
 func isMalformed(m api.PlanMove) bool {
@@ -79,18 +90,35 @@ func (k *knownPlans) findPlan(id string) knownPlan {
 }
 
 func (a *Advisor) answerRecall(_ context.Context, _ planner.HostID, r recallRequest) (knownPlan, error) {
-	return a.known.findPlan(r.ID), nil
+	return a.known.answerRequest(r), nil
+}
+
+func (k *knownPlans) answerRequest(r recallRequest) knownPlan {
+	p := k.findPlan(r.ID)
+	if i := p.findStep(r.WhyOf); i >= 0 && i < len(p.steps) {
+		p.Why = p.steps[i].Why
+	}
+	return p
+}
+
+// findStep returns the index of a VM's first migration, or -1.
+func (p *knownPlan) findStep(vm planner.VMID) int {
+	return slices.IndexFunc(p.Migrations, func(m api.PlanMove) bool { return slices.Contains(listVMIDs(m), vm) })
 }
 
 // recallPlan returns the plan of an ID, or without one the newest plan of all hosts.
 func (a *Advisor) recallPlan(ctx context.Context, id string) knownPlan {
-	newest := a.known.findPlan(id)
-	if id != "" && newest.IsKnown {
+	return a.askForPlan(ctx, recallRequest{ID: id}, recallTime)
+}
+
+func (a *Advisor) askForPlan(ctx context.Context, r recallRequest, timeout time.Duration) knownPlan {
+	newest := a.known.answerRequest(r)
+	if r.ID != "" && newest.IsKnown {
 		return newest
 	}
-	replies := hosts.CallAll[knownPlan](ctx, a.opts.Mesh, a.opts.Hosts.ListLivePeers(), recallTime, methodRecall, recallRequest{ID: id})
+	replies := hosts.CallAll[knownPlan](ctx, a.opts.Mesh, a.opts.Hosts.ListLivePeers(), timeout, methodRecall, r)
 	for _, p := range replies.ListAnswers() {
-		if p.isValidAnswer(id) && (!newest.IsKnown || p.Age < newest.Age) {
+		if p.isValidAnswer(r.ID) && (!newest.IsKnown || p.Age < newest.Age) {
 			newest = p
 		}
 	}

@@ -136,38 +136,25 @@ func FindStays(migrations []api.PastMigration, end time.Time) map[Displacement][
 // CompareWithoutHeadroom adds the balance, and the benefit if any VMs were displaced.
 func CompareWithoutHeadroom(a *api.Assessment, g usage.Grid, hosts []Host, displaced map[Displacement]Displaced) {
 	a.Balance = []api.HostBalance{}
-	first := 0
 	if len(displaced) > 0 {
 		a.Benefit = &api.Benefit{SavedTime: sumAddedLoss(hosts, displaced, 1)}
-		first = findFirstDisplacement(g, displaced)
 	}
 	for i := range hosts {
 		h := &hosts[i]
 		if h.Cores <= 0 || h.MemoryMiB <= 0 { // its agent has just started
 			continue
 		}
-		balance := api.HostBalance{Host: h.Name, Memory: h.AllocatedMiB / h.MemoryMiB, PeakCPU: h.findPeakShare(h.Load, first)}
+		balance := api.HostBalance{Host: h.Name, Memory: h.AllocatedMiB / h.MemoryMiB, PeakCPU: h.findPeakShare(h.Load)}
 		if a.Benefit != nil {
 			without, allocated := h.moveHome(g, displaced)
 			balance.MemoryBefore = new(allocated / h.MemoryMiB)
-			balance.PeakCPUBefore = h.findPeakShare(without, first)
+			balance.PeakCPUBefore = h.findPeakShare(without)
 			a.Benefit.WithCS += h.sumContention(h.Load)
 			a.Benefit.WithoutCS += h.sumContention(without)
 			a.Benefit.SavedCS = a.Benefit.WithoutCS - a.Benefit.WithCS
 		}
 		a.Balance = append(a.Balance, balance)
 	}
-}
-
-func findFirstDisplacement(g usage.Grid, displaced map[Displacement]Displaced) int {
-	for step := range g.Len {
-		for _, d := range displaced {
-			if d.Load.Mean.At(step) > 0 {
-				return step
-			}
-		}
-	}
-	return 0
 }
 
 func (h *Host) moveHome(g usage.Grid, displaced map[Displacement]Displaced) (load Load, allocatedMiB float64) {
@@ -193,9 +180,9 @@ func (h *Host) sumContention(load Load) (coreSeconds float64) {
 	return coreSeconds
 }
 
-func (h *Host) findPeakShare(load Load, first int) *float64 {
+func (h *Host) findPeakShare(load Load) *float64 {
 	var measured api.Values
-	for step := first; step < len(h.Seconds); step++ {
+	for step := range h.Seconds {
 		if h.Seconds[step] > 0 {
 			measured = append(measured, max(0, load.Mean.At(step)))
 		}

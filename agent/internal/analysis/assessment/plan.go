@@ -119,3 +119,27 @@ func MergeAdvice(recorded []api.Advice, plan *api.ClusterPlan) []api.Advice {
 	}
 	return merged
 }
+
+// SharePlanBenefit raises what the hosts' advice would have avoided to the benefit of the plan, because a host measures
+// only its first migration in each shortage. The plan's sources share the difference by their remaining contention.
+func SharePlanBenefit(a *api.Assessment, hosts []api.HostReport) {
+	if a == nil || a.PlanBenefit == nil {
+		return
+	}
+	steps := listAdvisedSteps(a.Plan)
+	weights := map[*api.Report]float64{}
+	rest, total := a.PlanBenefit.SavedCS, 0.0
+	for _, h := range hosts {
+		if h.Report == nil {
+			continue
+		}
+		rest -= h.Report.Advised.AvoidedCS
+		if slices.ContainsFunc(steps, func(s api.PlanStep) bool { return s.Move.From.Name == h.Name }) {
+			weights[h.Report] = max(1, h.Report.ContentionCS-h.Report.Advised.AvoidedCS)
+			total += weights[h.Report]
+		}
+	}
+	for report, weight := range weights {
+		report.Advised.AvoidedCS += max(0, rest) * (weight / total)
+	}
+}

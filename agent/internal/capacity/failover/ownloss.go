@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/internal/capacity/survey"
@@ -37,6 +38,8 @@ type ownLoss struct {
 	at     time.Time
 	peers  int
 	layout Layout
+	// shortZones are only known to the live host with the lowest ID.
+	shortZones []string
 }
 
 // CountUnprotected returns the result of the last survey. A shortage is unknown again once a host has joined or returned.
@@ -70,6 +73,7 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 		return
 	}
 	next.Unprotected = count
+	next.shortZones = s.simulateZoneLosses(ctx, peers)
 	s.ownLoss.Store(&next)
 }
 
@@ -77,6 +81,9 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 func (s *Checker) confirmLastSurvey(ctx context.Context, peers []hosts.Host) bool {
 	last := s.ownLoss.Load()
 	if last == nil || last.peers != len(peers) || time.Since(last.at) >= surveyLifetime {
+		return false
+	}
+	if len(last.shortZones) > 0 && last.layout != s.ReadLayout() {
 		return false
 	}
 	sample, isKnown := s.simulateOwnLoss(ctx, samplePeers(peers, sampledHosts))
@@ -99,10 +106,45 @@ func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (coun
 	}
 	comparer := s.opts.Surveyor.NewComparer(&reports, nil)
 	count.Short, count.Tied = comparer.NewCluster(ctx).CountUnprotected(s.opts.ID)
+	return count, count.Short == 0 || s.canProveShortage(&reports, comparer)
+}
+
+// ListShortZones names the zones whose failure the cluster cannot tolerate, if this host watches that.
+func (s *Checker) ListShortZones() []string {
+	last := s.ownLoss.Load()
+	if last == nil || len(s.opts.Hosts.ListLivePeers()) > last.peers {
+		return nil
+	}
+	return last.shortZones
+}
+
+// simulateZoneLosses needs the profiles of all VMs, so only one host does it.
+func (s *Checker) simulateZoneLosses(ctx context.Context, peers []hosts.Host) (short []string) {
+	zone := s.opts.Hosts.Self().Zone
+	isLower := func(h hosts.Host) bool { return h.ID < s.opts.ID }
+	isElsewhere := func(h hosts.Host) bool { return !strings.EqualFold(h.Zone, zone) }
+	if slices.ContainsFunc(peers, isLower) || !slices.ContainsFunc(peers, isElsewhere) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
+	defer cancel()
+	reports, err := s.opts.Surveyor.Gather(ctx, peers, room.Query{Profiles: true, Devices: true})
+	if err != nil {
+		return nil
+	}
+	comparer := s.opts.Surveyor.NewComparer(&reports, nil)
+	short = comparer.NewCluster(ctx).ListShortZones()
+	if !s.canProveShortage(&reports, comparer) {
+		return nil
+	}
+	return short
+}
+
+func (s *Checker) canProveShortage(reports *survey.Reports, comparer *survey.Comparer) bool {
 	// After the start, VMs that are not measured yet may count with all their vCPUs.
 	isWarmingUp := time.Since(s.began) < surveyRounds*s.opts.Round && slices.ContainsFunc(reports.Received, hasOnlyAssumedDemand)
 	isComplete := len(reports.Unreachable) == 0 && !comparer.HasExpired() // else another host may have the capacity
-	return count, count.Short == 0 || isComplete && !isWarmingUp
+	return isComplete && !isWarmingUp
 }
 
 func hasOnlyAssumedDemand(report *room.Sheet) bool {

@@ -92,6 +92,7 @@ func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, req
 		}
 		for _, i := range pending[r.Host.ID] {
 			answers[i] = newFailedComparison(r.Missing)
+			answers[i].hasExpired = ctx.Err() != nil
 		}
 	}
 	return answers

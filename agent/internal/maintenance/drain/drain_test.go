@@ -1,6 +1,8 @@
 package drain_test
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
 	"headroom/agent/platform"
+	"headroom/internal/meshtest"
 	"headroom/planner"
 )
 
@@ -49,4 +52,24 @@ func TestDryRunAcceptsAVMThatIsBusyOnlyForSeconds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDryRunIsUnknownAfterItsTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hv := servicestest.Start(t, []planner.VM{servicestest.NewVM("web", 8)}, nil)
+		hv[0].Network.Intercept(func(ctx context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
+			if call.Method == "compare" {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return deliver()
+		})
+		plan, err := hv[0].PreviewDrain(t.Context(), api.DrainRequest{})
+		if err != nil || plan.Fits || !plan.HasTimedOut() {
+			t.Fatalf("%+v, %v", plan, err)
+		}
+		if m := plan.Moves[0]; !strings.HasPrefix(m.Reason, "unknown") || strings.Contains(m.Reason, "hv2") || m.LacksCapacity {
+			t.Errorf("hv2 has refused nothing: %+v", m)
+		}
+	})
 }

@@ -104,7 +104,12 @@ type madePlan struct {
 	own     *room.Sheet
 	offline offlineGuests
 	notes   []string
+	// hasTimedOut is true if there was no time left to ask some host about a VM.
+	hasTimedOut bool
 }
+
+// isUnknown reports whether a VM may lack a destination only because the time was up.
+func (p *madePlan) isUnknown(m *room.Move) bool { return p.hasTimedOut && m.To == "" && !m.IsTied }
 
 // makePlan asks some peers, and packs the VMs of this host.
 func (s *Drainer) makePlan(ctx context.Context, request orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
@@ -169,7 +174,13 @@ func (s *Drainer) packReports(ctx context.Context, g survey.Reports, request ord
 			plan = patient
 		}
 	}
-	return &madePlan{DrainPlan: plan, drain: d, Reports: g, own: own, offline: offline, notes: c.ListNotes()}
+	out := &madePlan{DrainPlan: plan, drain: d, Reports: g, own: own, offline: offline, notes: c.ListNotes(), hasTimedOut: c.HasExpired()}
+	for i := range out.Moves {
+		if m := &out.Moves[i]; out.isUnknown(m) {
+			m.Why = "unknown: the other hosts have not checked it within the time limit"
+		}
+	}
+	return out
 }
 
 // Probe says why a host that is too old to compare does not take a VM; empty: it does. Room and load do not

@@ -55,6 +55,10 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 	}
 	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
 		s.opts.Hosts.ListSleepNotes("if this drain needs its capacity, or to keep N+1"))
+	if out.HasTimedOut() {
+		out.Notes = append(out.Notes, "Run `headroom health` to look for slow hosts or storage, and try again.")
+		return out, nil
+	}
 	if r.EmptyBy == nil {
 		out.Repair = s.findRepair(ctx, plan, request)
 		out.RepairID = api.PlanID(out.Repair)
@@ -74,8 +78,11 @@ func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.
 			later = append(later, report.Name)
 		}
 	}
-	if r.Lasts = week; len(later) == 0 || plan.drain.request.Lasts > 0 ||
-		s.packReports(ctx, plan.Reports, plan.drain.request, plan.offline, r).CountStaying() <= plan.CountStaying() {
+	if r.Lasts = week; len(later) == 0 || plan.drain.request.Lasts > 0 {
+		return nil
+	}
+	longer := s.packReports(ctx, plan.Reports, plan.drain.request, plan.offline, r)
+	if longer.hasTimedOut || longer.CountStaying() <= plan.CountStaying() {
 		return nil
 	}
 	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is not enough capacity for both."}
@@ -127,7 +134,8 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 	recent := s.opts.View.Host().Learned.Recent
 	for _, m := range plan.Moves {
 		migration := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
-		migration.LacksCapacity = m.To == "" && !m.IsBound && hasPeers
+		migration.HasTimedOut = plan.isUnknown(&m)
+		migration.LacksCapacity = m.To == "" && !m.IsBound && hasPeers && !migration.HasTimedOut
 		if why := d.whyWaits(&m); why != "" && r.BeginsIn == 0 {
 			migration.To, migration.Reason, migration.Note = "", why, "then it goes to "+m.HostName
 		}
@@ -141,9 +149,18 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 		migration.Note = joinNotes(migration.Note, m.BackupLoss)
 		out.Moves, out.Fits = append(out.Moves, migration), out.Fits && migration.To != ""
 	}
+	plan.describeDestinations(&out)
 	plan.describeHandover(&out, r.Evacuation)
 	out.TakesS = d.check.PredictDuration(leaving).Seconds()
 	return out
+}
+
+func (p *madePlan) describeDestinations(out *api.DrainPlan) {
+	for _, d := range p.Destinations {
+		out.Destinations = append(out.Destinations, api.DrainDestination{Host: d.Name, MemoryShare: d.MemoryShare, FreeMiB: float64(d.FreeMemory)})
+		out.Now.MemoryShare = max(out.Now.MemoryShare, d.MemoryShare)
+	}
+	out.Best.MemoryShare = out.Now.MemoryShare
 }
 
 // describeLimits says what a busy VM pays for its migration; empty: it converges without the drain's limits.
@@ -179,5 +196,5 @@ func joinNotes(notes ...string) string {
 }
 
 func newWindow(w room.Window) api.DrainWindow {
-	return api.DrainWindow{From: w.From.UTC(), ContentionCS: float64(w.Contention), PeakShare: w.PeakShare}
+	return api.DrainWindow{From: w.From.UTC(), ContentionCS: float64(w.Contention), PeakShare: w.PeakShare, Resource: api.Resource(w.Resource)}
 }

@@ -144,6 +144,9 @@ func (s *Drainer) WarnOfRequest(r api.DrainRequest) string {
 	if err != nil {
 		return "it is not known whether all VMs can leave: " + err.Error()
 	}
+	if plan.HasTimedOut() {
+		return "it is not known whether all VMs can leave: `headroom drain --dry-run` has more time to check"
+	}
 	var staying, uncovered []string
 	for _, m := range plan.Moves {
 		if m.BackupLoss != "" {

@@ -164,7 +164,7 @@ func tellContention(c *api.Cluster, h *display.Host, now time.Time) (Headline, b
 	case c.Pause.Paused:
 		out.Action = "Nothing moves, because migrations are paused."
 	case d.Action == "advise":
-		out.Action = "Move " + describeProposal(d) + "."
+		out.Action = "Move " + describeProposal(d) + describeOtherRelief(d, v) + "."
 		if d.CopiesDisks {
 			out.Detail += " Copying the disks needs your approval in every mode."
 		} else {
@@ -179,6 +179,15 @@ func tellContention(c *api.Cluster, h *display.Host, now time.Time) (Headline, b
 		out.Action = "No migration is worth its cost yet."
 	}
 	return out, true
+}
+
+// describeOtherRelief continues a proposal that is not for the resource which the headline begins with.
+func describeOtherRelief(d *api.Decision, v *api.Overview) string {
+	relieved := nameResource(string(d.Relieves))
+	if d.Relieves == "" || v.Contention == nil || relieved == nameResource(v.Contention.Resource) {
+		return ""
+	}
+	return " first, to free " + relieved
 }
 
 // tellStuck tells of a VM that has to leave and cannot, also where no contention is foreseen.
@@ -218,7 +227,8 @@ func tellWaiting(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bool
 		return Headline{}, false
 	}
 	d := h.Overview.Waiting[0]
-	out := Headline{Action: fmt.Sprintf("Should %s move to %s?", d.VMName, d.To), Detail: "headroom is waiting for your approval.",
+	out := Headline{Action: fmt.Sprintf("Should %s move to %s%s?", d.VMName, d.To, describeOtherRelief(&d, h.Overview)),
+		Detail:  "headroom is waiting for your approval.",
 		Choices: []Choice{{Text: "Why " + d.VMName + "?", Host: h.Name, What: d.ID}}}
 	out.Trouble = describeTrouble(h, d.Resource, d.ContentionAt, now)
 	out.Choices = append(out.Choices,

@@ -39,6 +39,10 @@ func TestHeadline(t *testing.T) {
 			c.Problems = []api.HealthProblem{{Severity: api.SeverityCritical, Text: "VM db runs twice"}}
 			o.Migrations = []api.Migration{{VMName: "web1", From: "hv2", To: "hv3"}}
 		}, "VM db runs twice. web1 is migrating from hv2 to hv3."},
+		{"advice for another resource", func(_ *api.Cluster, o *api.Overview) {
+			o.Contention = &api.Contention{Resource: "cpu", IsMeasured: true}
+			o.Decision = &api.Decision{Action: "advise", VMName: "backup", To: "hv3", Relieves: api.ResourceNetwork}
+		}, "hv2 is short of CPU. Move backup to hv3 first, to free network bandwidth."},
 		{"a planned move", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention = contention
 			o.Planned = []api.PlannedMove{{VMName: "web1", To: "hv3", StartAt: at.Add(-20 * time.Minute), ContentionAt: at}}

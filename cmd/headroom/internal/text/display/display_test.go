@@ -1,6 +1,7 @@
 package display
 
 import (
+	"strings"
 	"testing"
 
 	"headroom/agent/api"
@@ -12,8 +13,9 @@ func TestNamesCannotSteerTheTerminal(t *testing.T) {
 	}
 }
 
-func TestSlotsAreListedBySize(t *testing.T) {
-	if got := FreeSlots(map[string]int{"large": 0, "medium": 1, "small": 1, "xlarge": 0}); got != "small 1, medium 1, large 0, xlarge 0" {
+func TestSkippedHostIsNotDone(t *testing.T) {
+	run := api.Rolling{Hosts: []api.RollingHost{{Name: "hv1", Stage: api.StageSkipped}}}
+	if got := DescribeRolling(&run); !strings.HasSuffix(got, "0 of 1 host done, 1 skipped") {
 		t.Error(got)
 	}
 }

@@ -3,29 +3,11 @@ package display
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"headroom/agent/api"
 )
-
-// usualClasses are the default classes of slots, the smallest first.
-var usualClasses = []string{"small", "medium", "large", "xlarge"}
-
-// FreeSlots says how many more VMs of each class a host could take. Gossip has no sizes, so it lists
-// custom classes by name, and then the default ones by size.
-func FreeSlots(free map[string]int) string {
-	classes := slices.Sorted(maps.Keys(free))
-	slices.SortStableFunc(classes, func(a, b string) int {
-		return slices.Index(usualClasses, a) - slices.Index(usualClasses, b)
-	})
-	var parts []string
-	for _, class := range classes {
-		parts = append(parts, fmt.Sprintf("%s %d", class, free[class]))
-	}
-	return OrAbsent(strings.Join(parts, ", "))
-}
 
 // Slots lists the free slots of an overview, the smallest class first.
 func Slots(slots []api.Slot) string {

@@ -65,6 +65,8 @@ func NewReportWithRunway(r *api.ClusterReport, runway *api.Runway, rows int) Rep
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
 	out.addBenefit(a, sums, r.At)
 	out.Benefit = slices.Clone(out.Findings)
+	out.addProblems(r.Problems)
+	out.addScarcest(a.Balance)
 	waited, slowed, growing := a.ListGuests()
 	if len(slowed) > 0 {
 		worst := &slowed[0]
@@ -103,6 +105,34 @@ func (r *Report) addFinding(format string, args ...any) {
 
 func (r *Report) addLimit(format string, args ...any) {
 	r.Limits = append(r.Limits, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) addProblems(problems []api.HealthProblem) {
+	const maxListed = 5
+	for _, p := range problems[:min(len(problems), maxListed)] {
+		r.addFinding("Open problem (%s): %s.", p.Severity, display.DescribeProblem(p))
+	}
+	if more := len(problems) - maxListed; more > 0 {
+		r.addFinding("Further open problems: %d.", more)
+	}
+}
+
+// addScarcest gives the highest use of memory and of CPU on any host, the scarcer one first.
+func (r *Report) addScarcest(hosts []api.HostBalance) {
+	if len(hosts) == 0 {
+		return
+	}
+	peakOf := func(h api.HostBalance) float64 { return *cmp.Or(h.PeakCPU, new(0.0)) }
+	fullest := slices.MaxFunc(hosts, func(a, b api.HostBalance) int { return cmp.Compare(a.Memory, b.Memory) })
+	busiest := slices.MaxFunc(hosts, func(a, b api.HostBalance) int { return cmp.Compare(peakOf(a), peakOf(b)) })
+	uses := []string{display.Percent(fullest.Memory) + " of the memory of " + fullest.Host + " is allocated"}
+	if busiest.PeakCPU != nil {
+		uses = append(uses, "CPU demand peaked at "+display.Percent(*busiest.PeakCPU)+" on "+busiest.Host)
+	}
+	if peakOf(busiest) > fullest.Memory {
+		slices.Reverse(uses)
+	}
+	r.addFinding("Highest load: %s.", strings.Join(uses, ", and "))
 }
 
 // IsClear reports whether the difference between two estimates of CPU wait stands out from their error.
@@ -175,7 +205,7 @@ func (r *Report) addAvoidableWait(plan *api.Benefit, sums totals) {
 func (r *Report) addAdviceBenefit(a *api.Assessment, sums totals) {
 	planned := cmp.Or(a.PlanBenefit, &api.Benefit{}).SavedCS
 	switch {
-	case planned >= max(negligibleWait, sums.avoidable):
+	case planned >= max(negligibleWait, sums.avoidable-1): // the sum includes it, but for rounding
 		r.addFinding("The placement of headroom's plan would have saved an estimated %s of CPU wait.", display.CoreTime(planned))
 		r.addLimit("The benefit of the plan assumes that its VMs had run on their destinations throughout the period.")
 	case sums.avoidable >= negligibleWait:

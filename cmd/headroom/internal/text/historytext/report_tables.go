@@ -13,7 +13,7 @@ func tabulateHosts(hosts []api.HostReport, a *api.Assessment) Table {
 	t := Table{Title: "Hosts", Head: []string{"Host", "Mode", "Memory allocated", "Peak CPU", "CPU not provided"}}
 	t.Note = "Peak CPU is the busiest 5 minutes, or a longer step in a report of more than 31 days."
 	if a.Benefit != nil {
-		t.Note += " Each pair is the load without and with headroom's migrations, since the first of them."
+		t.Note += " Each pair is the load without and with headroom's migrations."
 	}
 	for _, h := range hosts {
 		if h.Report == nil {

@@ -1,0 +1,40 @@
+package advisor
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/planner"
+)
+
+// explainTime is short, because a peer may be waiting for the explanation.
+const explainTime = time.Second
+
+// ExplainVM says what the newest plan does with a VM of this host; nil: no current plan covers it.
+// Peers may ask for that, so it computes no plan.
+func (a *Advisor) ExplainVM(ctx context.Context, vm *planner.VM) *api.PlannedVM {
+	plan := a.askForPlan(ctx, recallRequest{WhyOf: vm.ID}, explainTime)
+	i := plan.findStep(vm.ID)
+	if plan.isOutdated(a.opts.Failover.ReadLayout(), 0) || i < 0 && plan.IsPartial {
+		return nil
+	}
+	out := &api.PlannedVM{ID: api.PlanID(plan.Migrations), Summary: "The cluster's plan does not migrate " + vm.Name + "."}
+	if i < 0 {
+		return out
+	}
+	m := &plan.Migrations[i]
+	if m.From.ID != string(a.opts.ID) { // it has migrated since
+		return nil
+	}
+	out.Step = i + 1
+	out.To = hostcall.CleanText(m.To.Name, hostcall.MaxName)
+	because := ""
+	if plan.Why != "" {
+		because = ", because " + hostcall.CleanText(plan.Why, hostcall.MaxText)
+	}
+	out.Summary = fmt.Sprintf("Step %d of %d in plan %s: migrate %s to %s%s.", out.Step, len(plan.Migrations), out.ID, vm.Name, out.To, because)
+	return out
+}
