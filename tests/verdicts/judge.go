@@ -29,7 +29,10 @@ const (
 	Simulate  Kind = "simulate --cluster"
 )
 
-// Kinds lists all kinds.
+// Agreement compares two commands that state the same fact. A disagreement is among its Contradictions.
+const Agreement Kind = "agreement"
+
+// Kinds lists the kinds that are held against the truth.
 var Kinds = []Kind{Status, Cluster, Health, Slots, Capacity, Explain, Relief, OtherHelp, Benefit, Headline, Simulate}
 
 // Statement is one answer with its judgement.
@@ -74,11 +77,13 @@ type Judge struct {
 	vms    []sites.VMSpec
 	frames frames
 	down   *sites.Host // whose agent is stopped
+	// failover has what capacity has last said about the failure of each host.
+	failover map[string]standingVerdict
 }
 
 // NewJudge begins to record the truth. From then on, time must pass through Pass.
 func NewJudge(site *sites.Site) *Judge {
-	j := &Judge{site: site}
+	j := &Judge{site: site, failover: map[string]standingVerdict{}}
 	for _, h := range site.Hosts {
 		j.vms = append(j.vms, h.VMs...)
 	}

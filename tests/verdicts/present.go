@@ -42,8 +42,11 @@ func (j *Judge) CheckPresent() {
 		j.checkClusterRow(j.site.FindHost(row.Name), row.Overview)
 	}
 	j.checkHeadline(&cluster)
-	j.checkHealth(sites.Ask[api.Health](asked, "GET /health", nil))
-	j.checkCapacity(sites.Ask[api.Capacity](asked, "GET /capacity", nil))
+	health := sites.Ask[api.Health](asked, "GET /health", nil)
+	j.checkHealth(health)
+	capacity := sites.Ask[api.Capacity](asked, "GET /capacity", nil)
+	j.checkCapacity(capacity)
+	j.compareFailover(&capacity, &health)
 }
 
 func (j *Judge) checkStatus(h *sites.Host, status api.Host) {

@@ -18,7 +18,9 @@ const (
 	episodes    = 5
 	episodeTime = 22 * time.Minute
 	warmUpTime  = 12 * time.Minute
-	vmGiB       = 16
+	// Commands are compared at one in so many checks, because that takes a plan and a report.
+	checksPerComparison = 5
+	vmGiB               = 16
 )
 
 // surge is additional demand of one VM. It rises steadily, and ends at once.
@@ -57,6 +59,7 @@ type player struct {
 	*Judge
 	random *rand.Rand
 	guests map[string]*guest
+	checks int
 }
 
 // PlaySite plays two hours of a random site with the default settings, and returns the judged statements.
@@ -84,6 +87,7 @@ func PlaySite(t *testing.T, seed uint64) (statements []*Statement) {
 		}
 		p.CheckMigrations()
 		p.checkSimulation()
+		p.CompareDrains()
 		statements = p.Statements
 	})
 	return statements
@@ -129,6 +133,9 @@ func (p *player) watch(d time.Duration) {
 		p.Pass(min(d-time.Since(start), p.drawTime(frameStep, 2*time.Minute+time.Since(start)/2)))
 		p.CheckPresent()
 		p.CheckDiagnoses()
+		if p.checks++; p.checks%checksPerComparison == 0 {
+			p.CompareAnswers()
+		}
 	}
 }
 

@@ -24,7 +24,7 @@ func TestStatementsHoldOnARandomSite(t *testing.T) {
 			wrong[s.Kind]++
 		}
 	}
-	for _, kind := range Kinds {
+	for _, kind := range append([]Kind{Agreement}, Kinds...) {
 		allowed := math.Ceil(maxWrongShare * (all[kind] - 1)) // one site has few statements of some kinds
 		if all[kind] == 0 || wrong[kind] > allowed {
 			t.Errorf("%s: %v of %v statements are wrong", kind, wrong[kind], all[kind])

@@ -111,6 +111,7 @@ func runBenchmark() {
 				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, &harm, *first, *stride, *count)
 				return err
 			})
+			f.sumDisagreements()
 			f.harmFigures = harm.sum
 			f.harmFigures.show(run.Page)
 			return f, nil

@@ -15,7 +15,7 @@ import (
 	"headroom/cmd/headroom/internal/text/historytext"
 )
 
-// The texts of status, cluster, health and explain.
+// The texts of status, cluster, health, explain and report.
 var (
 	DescribeDemand     = display.DescribeDemand
 	DescribeOutlook    = display.DescribeOutlook
@@ -23,6 +23,8 @@ var (
 	ContentionCell     = display.ContentionCell
 	DescribeNoProblems = display.DescribeNoProblems
 	DescribeDiagnosis  = historytext.DescribeDiagnosis
+	NewReport          = historytext.NewReport
+	CoreTime           = display.CoreTime
 )
 
 // TellHeadline returns the headline of the web UI and of top.
