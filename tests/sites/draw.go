@@ -34,6 +34,9 @@ func Draw(seed uint64) Scenario {
 		s.ResourceSeed = seed
 		s.Steps = append(s.Steps, Step{Do: DrainInFlood, Host: pick(r, s.Hosts...).Name})
 	}
+	if seed%sizeSeedInterval == 0 && len(s.Hosts) <= maxSizeHosts && s.ResourceSeed == 0 {
+		drawSize(rand.New(rand.NewPCG(seed, 91)), &s)
+	}
 	return s
 }
 

@@ -176,6 +176,7 @@ func (j *judge) playFailingDrain(h *Host) {
 
 // returnAfter plays drains, and then brings back the VMs of the hosts in turn. All must be where they began.
 func (j *judge) returnAfter(drain func(), hosts ...*Host) {
+	j.awaitArrivalQuota(hosts)
 	homes := j.listBins()
 	drain()
 	var answers []api.Return

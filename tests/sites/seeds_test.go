@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"headroom/tests/require"
 )
 
 var seed = flag.Uint64("seed", 0, "play only this seed")
@@ -36,6 +38,17 @@ func TestSeeds(t *testing.T) {
 			t.Errorf("%s: %s\nThis small test fails in the same way:\n\n%s", found[0].Fault, found[0].Text, small.FormatTest(fmt.Sprint("Seed", n)))
 		})
 	}
+}
+
+// TestDenseSeed plays the first steps on a random site with dense hosts, churn and unequal cores.
+func TestDenseSeed(t *testing.T) {
+	require.Time(t)
+	s := Draw(143)
+	s.Steps = s.Steps[:2]
+	if len(s.Hosts[0].VMs) < 35 || s.Steps[1].Do != DrainInChurn || s.Hosts[0].Speed == s.Hosts[1].Speed {
+		t.Fatal("this site no longer has all three: choose another seed")
+	}
+	checkScenario(t, s)
 }
 
 // checkScenario fails for each invariant that a scenario breaks.

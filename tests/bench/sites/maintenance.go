@@ -56,6 +56,8 @@ func measureMaintenance(ctx context.Context, page *report.Page, harm *harmCounte
 		"either cancels a migration or drains a host with its local disks and shut-off VMs into pools of limited size, and then drains and "+
 		"returns each host in turn. Every fourth site has modelled SMT, and two unequal disks and uplinks on each host, with backups, "+
 		"rebuilds and saturated storage. There the operator also migrates a VM and drains a host while traffic fills the uplinks. "+
+		"Of the others with up to three hosts, every eleventh seed may have 35 to 70 VMs on two hosts, "+
+		"VMs that are deleted and created, and unequal cores. The operator keeps within the hourly limit of migrations between two hosts. "+
 		"`go test ./tests/sites -run TestSeeds -seed N` shrinks a seed that fails.", count), formatMaintenance(&f, &sum))
 	return f, err
 }
