@@ -72,4 +72,5 @@ func measurePools(ctx context.Context, page *report.Page, first uint64, count in
 const poolMethod = "Synthetic pools are followed for six weeks from the agent's first start. To save time, the agent runs for only one " +
 	"health check in each hour, and keeps its history. All pools have noise, and three of four have nightly or weekly backups of 3 to 15 %. " +
 	"Half of them are full after 7 to 28 days of growth, and count as warned if `health` lists them throughout the last three days. " +
-	"The others peak at 60 to 89 %, and any warning about them is false."
+	"The others peak at 60 to 89 %, and any warning about them is false. " +
+	"Growth within hours is only detected by an agent that keeps running, so its warnings are not measured."
