@@ -20,6 +20,7 @@ import (
 	"headroom/agent/internal/maintenance/ownreport"
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/rules"
+	"headroom/agent/internal/support/levels"
 	"headroom/agent/internal/support/work"
 	"headroom/agent/platform"
 	"headroom/agent/records"
@@ -40,7 +41,7 @@ func (a *Agent) openServices() (err error) {
 	})
 	a.failover = failover.New(failover.Options{
 		ID: a.opts.ID, Round: round, View: viewReader{a}, Mesh: a.opts.Mesh, Hosts: a.hosts, Surveyor: a.surveyor,
-		GatherLevels: func(ctx context.Context) (api.Values, api.Values, []api.SilentHost) {
+		GatherLevels: func(ctx context.Context) (levels.History, []api.SilentHost) {
 			return a.historyQueries.GatherLevels(ctx)
 		},
 	})
@@ -71,6 +72,7 @@ func (a *Agent) openServices() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, Round: round, View: viewReader{a}, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
 		Notifier: notifier{a}, Logger: a.log, ListOffline: a.listOfflineGuests, Evacuator: evacuator, RequestRound: a.requestRound,
+		ListPeaks: a.failover.ListPeaks,
 	})
 	own.Reservations = a.reservations
 	own.Drainer = a.drainer

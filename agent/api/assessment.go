@@ -33,14 +33,14 @@ type Assessment struct {
 	Oversized  []OversizedVM `json:"oversized"`
 	Growing    []GrowingVM   `json:"growing"`
 	// Containers has the containers, which Waited, Slowed and Growing leave out.
-	Containers *ContainerFindings `json:"containers,omitempty"`
+	Containers *GuestFindings `json:"containers,omitempty"`
 	// Trend is null with less than a week of history, or if a host is missing.
 	Trend   *MemoryTrend `json:"trend"`
 	Missing []SilentHost `json:"missing"`
 }
 
-// ContainerFindings has the lists of an Assessment for containers.
-type ContainerFindings struct {
+// GuestFindings has the lists of an Assessment for some guests.
+type GuestFindings struct {
 	Waited  []Consumer  `json:"waited,omitempty"`
 	Slowed  []Consumer  `json:"slowed,omitempty"`
 	Growing []GrowingVM `json:"growing,omitempty"`
@@ -51,13 +51,20 @@ func (a *Assessment) ListGuests() (waited, slowed []Consumer, growing []GrowingV
 	if a.Containers == nil {
 		return a.Waited, a.Slowed, a.Growing
 	}
-	waited = slices.Concat(a.Waited, a.Containers.Waited)
-	slowed = slices.Concat(a.Slowed, a.Containers.Slowed)
-	growing = slices.Concat(a.Growing, a.Containers.Growing)
-	slices.SortStableFunc(waited, func(a, b Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
-	slices.SortStableFunc(slowed, func(a, b Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
-	slices.SortStableFunc(growing, func(a, b GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
-	return waited, slowed, growing
+	all := GuestFindings{
+		Waited:  slices.Concat(a.Waited, a.Containers.Waited),
+		Slowed:  slices.Concat(a.Slowed, a.Containers.Slowed),
+		Growing: slices.Concat(a.Growing, a.Containers.Growing),
+	}
+	all.Sort()
+	return all.Waited, all.Slowed, all.Growing
+}
+
+// Sort puts the worst case first in each list.
+func (f *GuestFindings) Sort() {
+	slices.SortStableFunc(f.Waited, func(a, b Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
+	slices.SortStableFunc(f.Slowed, func(a, b Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
+	slices.SortStableFunc(f.Growing, func(a, b GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
 }
 
 // AdviceState says what has become of advice.

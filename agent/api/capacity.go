@@ -140,6 +140,8 @@ type Capacity struct {
 	Storage []StoragePool `json:"storage,omitempty"`
 	// Runway is absent if the agent is of an earlier release.
 	Runway *Runway `json:"runway,omitempty"`
+	// Peaks are compared with the capacity after the failure of the largest host. They do not affect Fits.
+	Peaks []StoredPeak `json:"peaks,omitempty"`
 	// Scenario is the change that the answer assumes. Unplaced are the VMs that then fit nowhere even with all hosts up.
 	Scenario *Scenario    `json:"scenario,omitempty"`
 	Unplaced []HomelessVM `json:"unplaced,omitempty"`

@@ -1845,7 +1845,7 @@ components:
           type: array
         containers:
           allOf:
-          - $ref: '#/components/schemas/ContainerFindings'
+          - $ref: '#/components/schemas/GuestFindings'
           description: containers has the containers, which waited, slowed and growing leave out.
         trend:
           allOf:
@@ -1944,6 +1944,11 @@ components:
           allOf:
           - $ref: '#/components/schemas/Runway'
           description: runway is absent if the agent is of an earlier release.
+        peaks:
+          description: peaks are compared with the capacity after the failure of the largest host. They do not affect fits.
+          items:
+            $ref: '#/components/schemas/StoredPeak'
+          type: array
         scenario:
           allOf:
           - $ref: '#/components/schemas/Scenario'
@@ -2238,22 +2243,6 @@ components:
       - to
       - vms
       - missing
-      type: object
-    ContainerFindings:
-      description: ContainerFindings has the lists of an Assessment for containers.
-      properties:
-        waited:
-          items:
-            $ref: '#/components/schemas/Consumer'
-          type: array
-        slowed:
-          items:
-            $ref: '#/components/schemas/Consumer'
-          type: array
-        growing:
-          items:
-            $ref: '#/components/schemas/GrowingVM'
-          type: array
       type: object
     Contention:
       description: 'Contention is foreseen: from At on, the VMs'' demand exceeds what the host has of Resource with Probability.'
@@ -2777,6 +2766,11 @@ components:
           items:
             $ref: '#/components/schemas/DrainDestination'
           type: array
+        peaks:
+          description: peaks are compared with the capacity of the hosts that take VMs meanwhile. They do not affect fits.
+          items:
+            $ref: '#/components/schemas/StoredPeak'
+          type: array
         forced:
           description: forced says that this is the plan of a forced drain. Else more_with_force counts the VMs that only that would move.
           type: boolean
@@ -3130,6 +3124,22 @@ components:
           type: boolean
       required:
       - deleted
+      type: object
+    GuestFindings:
+      description: GuestFindings has the lists of an Assessment for some guests.
+      properties:
+        waited:
+          items:
+            $ref: '#/components/schemas/Consumer'
+          type: array
+        slowed:
+          items:
+            $ref: '#/components/schemas/Consumer'
+          type: array
+        growing:
+          items:
+            $ref: '#/components/schemas/GrowingVM'
+          type: array
       type: object
     Handover:
       description: Handover says what the maintenance mode of the platform's HA manager would do after a drain.
@@ -5713,14 +5723,25 @@ components:
       description: Runway says when the measured growth of CPU demand or allocated memory breaks N+1, or fills a storage pool.
       properties:
         state:
-          description: ends, exhausted, beyond-year, no-trend, too-little-history or unknown
+          description: ends, exhausted, beyond-horizon, beyond-year, no-trend, too-little-history or unknown
           type: string
         reason:
           description: reason says why nothing is known of CPU and memory.
           type: string
         history_days:
-          description: history_days is for how long all hosts have been measured, up to eight weeks.
+          description: history_days is on how many complete days the trends rest, up to eight weeks. imported_days of them were imported.
           type: integer
+        imported_days:
+          type: integer
+        horizon_days:
+          description: horizon_days is how far ahead that history supports a forecast. Earlier releases leave it out, and look a year ahead.
+          type: integer
+        repair_migrations:
+          description: repair_migrations is how many migrations restore N+1. The dates and the extension assume them.
+          type: integer
+        lasts_by_migrations:
+          description: lasts_by_migrations is true if migrations can postpone the end of CPU and memory beyond the horizon.
+          type: boolean
         trends:
           description: trends are sorted by their dates, so the first is the limiting resource.
           items:
@@ -5729,7 +5750,7 @@ components:
         extension:
           allOf:
           - $ref: '#/components/schemas/RunwayExtension'
-          description: extension is what would make CPU and memory last for a year. It is absent if they do, or if none was found.
+          description: extension is what would make CPU and memory last until the horizon. It is absent if they do, or if none was found.
         timed_out:
           description: timed_out is the first part that is unknown because the computation has reached its time limit. dates or extension
           type: string
@@ -5749,6 +5770,11 @@ components:
           type: number
         memory_mib:
           type: number
+        fewest_hosts:
+          description: fewest_hosts and most_hosts are needed at the slowest and the fastest growth that agrees with the history.
+          type: integer
+        most_hosts:
+          type: integer
       required:
       - hosts
       - like
@@ -5776,11 +5802,14 @@ components:
           type: number
         per_day:
           type: number
+        surge:
+          description: surge is true for a storage pool whose growth has lasted only hours, which justifies no purchase.
+          type: boolean
         limit:
           description: limit is the level at which it runs out. It is absent without growth.
           type: number
         ends_at:
-          description: ends_at is when that is expected. Each date is absent if it is more than a year away.
+          description: ends_at is when that is expected. Each date is absent if it lies beyond the horizon.
           format: date-time
           type: string
         earliest_at:
@@ -6293,6 +6322,29 @@ components:
       - capacity_bytes
       - used_bytes
       type: object
+    StoredPeak:
+      description: StoredPeak is the hour of the stored history in which all VMs together needed most of a resource. Its figures are in cores for CPU, and in allocated MiB for memory.
+      properties:
+        resource:
+          description: cpu or memory
+          type: string
+        at:
+          format: date-time
+          type: string
+        level:
+          type: number
+        capacity:
+          description: capacity is what the hosts in question have together, less the load that a scenario adds.
+          type: number
+        history_days:
+          type: integer
+      required:
+      - resource
+      - at
+      - level
+      - capacity
+      - history_days
+      type: object
     Surplus:
       description: Surplus names the hosts that could be off, while the others still survive the loss of any one of them. It is missing while a host is unreachable, takes no VMs or is to be drained, and with more than 64 hosts.
       properties:
@@ -6327,6 +6379,13 @@ components:
           description: needed must stay on whatever their load is, for example because they serve storage.
           items:
             $ref: '#/components/schemas/NeededHost'
+          type: array
+        lacks_history:
+          description: lacks_history means that the history is too short or incomplete to call any host spare. unconfirmed are those that the load so far would not need, which is no advice.
+          type: boolean
+        unconfirmed:
+          items:
+            type: string
           type: array
         timed_out:
           description: timed_out means that the search has reached its time limit. It is then unknown which hosts could be off.

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,12 +14,13 @@ type RunwayState string
 
 // The states of a Runway, and of each of its trends.
 const (
-	RunwayEnds       RunwayState = "ends"        // within a year
-	RunwayExhausted  RunwayState = "exhausted"   // the capacity is too small already
-	RunwayBeyondYear RunwayState = "beyond-year" // there is growth, and capacity for over a year of it
-	RunwayNoTrend    RunwayState = "no-trend"
-	RunwayNoHistory  RunwayState = "too-little-history"
-	RunwayUnknown    RunwayState = "unknown"
+	RunwayEnds          RunwayState = "ends"           // within the horizon
+	RunwayExhausted     RunwayState = "exhausted"      // the capacity is too small already
+	RunwayBeyondHorizon RunwayState = "beyond-horizon" // there is growth, and capacity for as long as the history can tell
+	RunwayBeyondYear    RunwayState = "beyond-year"    // the same, with capacity for over a year of that growth
+	RunwayNoTrend       RunwayState = "no-trend"
+	RunwayNoHistory     RunwayState = "too-little-history"
+	RunwayUnknown       RunwayState = "unknown"
 )
 
 // RunwayPart is a step in the computation of a Runway.
@@ -34,14 +37,21 @@ const ResourceStorage Resource = "storage"
 
 // Runway says when the measured growth of CPU demand or allocated memory breaks N+1, or fills a storage pool.
 type Runway struct {
-	State RunwayState `json:"state"` // ends, exhausted, beyond-year, no-trend, too-little-history or unknown
+	State RunwayState `json:"state"` // ends, exhausted, beyond-horizon, beyond-year, no-trend, too-little-history or unknown
 	// Reason says why nothing is known of CPU and memory.
 	Reason string `json:"reason,omitempty"`
-	// HistoryDays is for how long all hosts have been measured, up to eight weeks.
-	HistoryDays int `json:"history_days"`
+	// HistoryDays is on how many complete days the trends rest, up to eight weeks. ImportedDays of them were imported.
+	HistoryDays  int `json:"history_days"`
+	ImportedDays int `json:"imported_days,omitempty"`
+	// HorizonDays is how far ahead that history supports a forecast. Earlier releases leave it out, and look a year ahead.
+	HorizonDays int `json:"horizon_days,omitempty"`
+	// RepairMigrations is how many migrations restore N+1. The dates and the extension assume them.
+	RepairMigrations int `json:"repair_migrations,omitempty"`
+	// LastsByMigrations is true if migrations can postpone the end of CPU and memory beyond the horizon.
+	LastsByMigrations bool `json:"lasts_by_migrations,omitempty"`
 	// Trends are sorted by their dates, so the first is the limiting resource.
 	Trends []RunwayTrend `json:"trends"`
-	// Extension is what would make CPU and memory last for a year. It is absent if they do, or if none was found.
+	// Extension is what would make CPU and memory last until the horizon. It is absent if they do, or if none was found.
 	Extension *RunwayExtension `json:"extension,omitempty"`
 	// TimedOut is the first part that is unknown because the computation has reached its time limit.
 	TimedOut RunwayPart `json:"timed_out,omitempty"` // dates or extension
@@ -56,9 +66,11 @@ type RunwayTrend struct {
 	Daily  Values  `json:"daily,omitempty"`
 	Level  float64 `json:"level"`
 	PerDay float64 `json:"per_day"`
+	// IsSurge is true for a storage pool whose growth has lasted only hours, which justifies no purchase.
+	IsSurge bool `json:"surge,omitempty"`
 	// Limit is the level at which it runs out. It is absent without growth.
 	Limit float64 `json:"limit,omitempty"`
-	// EndsAt is when that is expected. Each date is absent if it is more than a year away.
+	// EndsAt is when that is expected. Each date is absent if it lies beyond the horizon.
 	EndsAt     time.Time `json:"ends_at,omitzero"`
 	EarliestAt time.Time `json:"earliest_at,omitzero"`
 	LatestAt   time.Time `json:"latest_at,omitzero"`
@@ -70,9 +82,12 @@ type RunwayExtension struct {
 	Like      string  `json:"like"`
 	Cores     float64 `json:"cores"`
 	MemoryMiB float64 `json:"memory_mib"`
+	// FewestHosts and MostHosts are needed at the slowest and the fastest growth that agrees with the history.
+	FewestHosts int `json:"fewest_hosts,omitempty"`
+	MostHosts   int `json:"most_hosts,omitempty"`
 }
 
-// RunwayDays is how far ahead a runway looks.
+// RunwayDays is how far ahead a runway looks at most.
 const RunwayDays = 365
 
 // Name returns the resource for people.
@@ -92,64 +107,138 @@ func (t RunwayTrend) DescribeEnd() string {
 	if t.Resource == ResourceStorage {
 		event = t.Name() + " is full"
 	}
-	latest := "more than a year"
-	if !t.LatestAt.IsZero() {
-		latest = t.LatestAt.Format(time.DateOnly)
+	switch hours := 24 * (t.Limit - t.Level) / t.PerDay; {
+	case t.State == RunwayExhausted:
+		return event
+	case t.Resource == ResourceStorage && hours < 24:
+		return event + " within " + countNoun(int(max(1, math.Ceil(hours))), "hour")
+	case t.LatestAt.IsZero():
+		return fmt.Sprintf("%s around %s (range: %s or later)", event, t.EndsAt.Format(time.DateOnly), t.EarliestAt.Format(time.DateOnly))
 	}
-	return fmt.Sprintf("%s around %s (range: %s to %s)", event, t.EndsAt.Format(time.DateOnly), t.EarliestAt.Format(time.DateOnly), latest)
+	return fmt.Sprintf("%s around %s (range: %s to %s)", event,
+		t.EndsAt.Format(time.DateOnly), t.EarliestAt.Format(time.DateOnly), t.LatestAt.Format(time.DateOnly))
 }
+
+// CountDaysAhead returns the horizon, also for an agent of an earlier release.
+func (r Runway) CountDaysAhead() int { return cmp.Or(r.HorizonDays, RunwayDays) }
 
 // Explain says in whole sentences how long the capacity lasts, and what would extend it.
 func (r Runway) Explain() []string {
 	sentences := []string{r.Summary()}
-	if r.Reason != "" && r.State == RunwayEnds {
+	if r.Reason != "" && (r.State == RunwayEnds || r.State == RunwayExhausted) {
 		sentences = append(sentences, "CPU and memory are not judged: "+r.Reason+".")
 	}
-	if r.TimedOut == RunwayPartExtension {
-		return append(sentences, "How many more hosts would last a year is unknown: the search has reached its time limit. Try a number in a what-if.")
-	}
-	if r.Extension == nil && r.needsHosts() {
-		return append(sentences, "No number of hosts like the remaining ones was found to last a year: try other sizes in a what-if.")
-	}
-	var purchases []string
-	if e := r.Extension; e != nil {
-		size := fmt.Sprintf("%.0f cores and %.0f GiB for VMs", e.Cores, e.MemoryMiB/1024)
-		purchases = append(purchases, fmt.Sprintf("%s like %s (%s)", countNoun(e.Hosts, "host"), e.Like, size))
-	}
-	const maxPurchases = 4
-	for _, t := range r.Trends {
-		if t.Resource == ResourceStorage && t.State == RunwayEnds && len(purchases) < maxPurchases {
-			purchases = append(purchases, fmt.Sprintf("%.0f GiB to %s", max(1, (t.Level+RunwayDays*t.PerDay-t.Limit)/1024), t.Name()))
+	for _, sentence := range []string{r.describeMigrations(), r.describePurchases(), r.describeBasis()} {
+		if sentence != "" {
+			sentences = append(sentences, sentence)
 		}
-	}
-	if len(purchases) > 0 {
-		sentences = append(sentences, "To last a year, add "+strings.Join(purchases, ", and ")+".")
 	}
 	return sentences
 }
 
+func (r Runway) describeMigrations() string {
+	switch {
+	case r.LastsByMigrations:
+		return fmt.Sprintf("No new host is needed for %d days: migrations can restore N+1, and the cluster plan lists them once it is lost.",
+			r.CountDaysAhead())
+	case r.RepairMigrations > 0:
+		return "Restoring N+1 takes no new host: the cluster plan lists the migrations."
+	}
+	return ""
+}
+
+func (r Runway) describePurchases() string {
+	days := r.CountDaysAhead()
+	var purchases []string
+	switch {
+	case r.TimedOut == RunwayPartExtension:
+		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
+	case r.Extension != nil:
+		purchases = append(purchases, r.Extension.describe())
+	case r.needsHosts() && !r.LastsByMigrations:
+		return fmt.Sprintf("No number of hosts like the remaining ones was found to last %d days: try other sizes in a what-if.", days)
+	}
+	const maxPurchases = 4
+	for _, t := range r.Trends {
+		lacking := t.Level + float64(days)*t.PerDay - t.Limit
+		if t.Resource == ResourceStorage && t.State == RunwayEnds && !t.IsSurge && lacking > 0 && len(purchases) < maxPurchases {
+			purchases = append(purchases, fmt.Sprintf("%.0f GiB to %s", max(1, lacking/1024), t.Name()))
+		}
+	}
+	if len(purchases) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("To last %d days, add %s.", days, strings.Join(purchases, ", and "))
+}
+
+func (e RunwayExtension) describe() string {
+	text := fmt.Sprintf("%s like %s (%.0f cores and %.0f GiB for VMs", countNoun(e.Hosts, "host"), e.Like, e.Cores, e.MemoryMiB/1024)
+	if e.MostHosts > e.FewestHosts {
+		text += fmt.Sprintf("; range: %d to %s", e.FewestHosts, countNoun(e.MostHosts, "host"))
+	}
+	return text + ")"
+}
+
+// describeBasis names the growth of CPU and memory, and the history that shows it; empty: there is nothing to justify.
+func (r Runway) describeBasis() string {
+	const month = 30
+	var rates []string
+	for _, t := range r.Trends {
+		switch {
+		case t.PerDay <= 0:
+		case t.Resource == ResourceCPU:
+			rates = append(rates, fmt.Sprintf("%.1f cores", month*t.PerDay))
+		case t.Resource == ResourceMemory:
+			rates = append(rates, fmt.Sprintf("%.0f GiB of memory", month*t.PerDay/1024))
+		}
+	}
+	if r.HorizonDays == 0 || len(rates) == 0 && r.Extension == nil {
+		return ""
+	}
+	growth := "no clear growth"
+	if len(rates) > 0 {
+		growth = "growth of " + strings.Join(rates, " and ") + " a month"
+	}
+	text := fmt.Sprintf("Basis: %d days of history show %s, and support a forecast of %d days.", r.HistoryDays, growth, r.HorizonDays)
+	if r.ImportedDays > 0 && len(rates) > 0 {
+		text += fmt.Sprintf(" Imported history (%s) lacks deleted VMs, so it may overstate growth.", countNoun(r.ImportedDays, "day"))
+	}
+	return text
+}
+
 // Summary says in one sentence how long the capacity lasts.
 func (r Runway) Summary() string {
-	switch {
+	title := "Runway: "
+	if r.RepairMigrations > 0 {
+		title = "Runway after " + countNoun(r.RepairMigrations, "migration") + " to restore N+1: "
+	}
+	switch full := r.findFullPool(); {
+	case full >= 0:
+		return "Runway: none, because " + r.Trends[full].DescribeEnd() + "."
 	case r.State == RunwayEnds && len(r.Trends) > 0:
-		return "Runway: at the present growth, " + r.Trends[0].DescribeEnd() + "."
+		return title + "at the present growth, " + r.Trends[0].DescribeEnd() + "."
 	case r.State == RunwayExhausted:
 		return "Runway: none, because the capacity is not enough for N+1."
-	case r.State == RunwayBeyondYear:
-		return "Runway: more than a year at the present growth" + r.describeEarliest() + "."
+	case r.State == RunwayBeyondHorizon || r.State == RunwayBeyondYear:
+		return fmt.Sprintf("%smore than %d days at the present growth%s.", title, r.CountDaysAhead(), r.describeEarliest())
 	case r.State == RunwayNoTrend:
-		return fmt.Sprintf("Runway: no date, because the last %d days show no clear growth.", r.HistoryDays)
+		return fmt.Sprintf("%sno date, because the last %d days show no clear growth.", title, r.HistoryDays)
 	}
 	return "Runway unknown: " + r.Reason + "."
 }
 
-// needsHosts reports whether CPU or memory runs out within a year.
-func (r Runway) needsHosts() bool {
-	ends := func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.State == RunwayEnds }
-	return r.State == RunwayExhausted || slices.ContainsFunc(r.Trends, ends)
+// findFullPool returns an index of Trends, or -1.
+func (r Runway) findFullPool() int {
+	return slices.IndexFunc(r.Trends, func(t RunwayTrend) bool { return t.Resource == ResourceStorage && t.State == RunwayExhausted })
 }
 
-// describeEarliest returns a clause about the range that begins first; empty: none begins within a year.
+// needsHosts reports whether CPU or memory runs out within the horizon.
+func (r Runway) needsHosts() bool {
+	ends := func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.State == RunwayEnds }
+	return r.Extension != nil || r.State == RunwayExhausted && r.findFullPool() < 0 || slices.ContainsFunc(r.Trends, ends)
+}
+
+// describeEarliest returns a clause about the range that begins first; empty: none begins within the horizon.
 func (r Runway) describeEarliest() string {
 	near := slices.DeleteFunc(slices.Clone(r.Trends), func(t RunwayTrend) bool { return t.EarliestAt.IsZero() })
 	if len(near) == 0 {

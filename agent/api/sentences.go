@@ -175,7 +175,7 @@ func (l Loss) ExplainDrain() (sentences []string) {
 
 // Explain says in whole sentences what else bears on the drain.
 func (p DrainPlan) Explain() (sentences []string) {
-	sentences = append(p.describeDestinations(), p.HA.Explain()...)
+	sentences = slices.Concat(p.describeDestinations(), explainPeaks(p.Peaks, "during the drain", true), p.HA.Explain())
 	if len(p.During) > 0 {
 		sentences = append(sentences, "These hosts are drained at the same time, and take no VM: "+strings.Join(p.During, ", ")+".")
 	}

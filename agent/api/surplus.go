@@ -24,6 +24,10 @@ type Surplus struct {
 	Asleep []string `json:"asleep,omitempty"`
 	// Needed must stay on whatever their load is, for example because they serve storage.
 	Needed []NeededHost `json:"needed,omitempty"`
+	// LacksHistory means that the history is too short or incomplete to call any host spare. Unconfirmed are those
+	// that the load so far would not need, which is no advice.
+	LacksHistory bool     `json:"lacks_history,omitempty"`
+	Unconfirmed  []string `json:"unconfirmed,omitempty"`
 	// HasTimedOut means that the search has reached its time limit. It is then unknown which hosts could be off.
 	HasTimedOut bool `json:"timed_out,omitempty"`
 }
@@ -38,6 +42,9 @@ type NeededHost struct {
 func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 	if s.HasTimedOut {
 		return []string{"Spare hosts unknown: the search has reached its time limit. Try removing a host in a what-if."}
+	}
+	if s.LacksHistory {
+		return []string{"Spare hosts cannot be estimated until most VMs have a week of history, and all hosts report theirs."}
 	}
 	var beside string
 	if len(s.Asleep) > 0 {
@@ -64,7 +71,7 @@ func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 		"Hosts can also sleep and wake automatically: see `headroom power --help`.")
 }
 
-// ExplainSurplus is Surplus.Explain, with a warning if growth will need those hosts. It is empty without a Surplus.
+// ExplainSurplus is Surplus.Explain, with the stored peaks, and a warning if growth will need those hosts. It is empty without a Surplus.
 func (c Capacity) ExplainSurplus(idleWatts float64) []string {
 	if c.Surplus == nil {
 		return nil
@@ -72,6 +79,15 @@ func (c Capacity) ExplainSurplus(idleWatts float64) []string {
 	sentences := c.Surplus.Explain(idleWatts)
 	if c.Surplus.HostHours > 0 && c.Runway != nil && c.Runway.needsHosts() {
 		sentences[0] = strings.TrimSuffix(sentences[0], ".") + ", but only for now: growth will need all hosts before the runway ends."
+	}
+	var peaks []string
+	for _, p := range c.Peaks {
+		if c.Surplus.HostHours > 0 || c.Surplus.Limit == string(p.Resource) {
+			peaks = append(peaks, "the "+p.describe())
+		}
+	}
+	if len(peaks) > 0 {
+		sentences = slices.Insert(sentences, 1, "This allows for "+strings.Join(peaks, " and ")+".")
 	}
 	return sentences
 }

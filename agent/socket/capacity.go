@@ -17,16 +17,16 @@ func (s *Source) CapacityIf(ctx context.Context, scenario api.Scenario) (api.Cap
 	return s.failover.CapacityIf(ctx, scenario)
 }
 
-// listRunways returns the time that is left of each resource that grows, up to a year. r may be nil.
+// listRunways returns the time that is left of each resource that grows or is full; a year if it has no date. r may be nil.
 func listRunways(r *api.Runway) map[api.Resource]time.Duration {
 	left := map[api.Resource]time.Duration{}
 	for i := 0; r != nil && i < len(r.Trends); i++ {
 		trend := &r.Trends[i]
-		if _, hasEarlier := left[trend.Resource]; hasEarlier || trend.PerDay == 0 {
+		if _, hasEarlier := left[trend.Resource]; hasEarlier || trend.State == api.RunwayNoTrend {
 			continue
 		}
 		left[trend.Resource] = api.RunwayDays * units.Day
-		if trend.State == api.RunwayEnds {
+		if !trend.EndsAt.IsZero() {
 			left[trend.Resource] = max(0, time.Until(trend.EndsAt))
 		}
 	}

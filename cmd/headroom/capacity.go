@@ -39,7 +39,8 @@ unavailable. An unreachable host is listed, and fails --check until it has left 
 or is revoked.
 
 The runway is the date at which the growth of the last two to eight weeks breaks N+1 or fills
-a storage pool. The what-if flags can be combined, and change nothing in the cluster.
+a storage pool. It looks four times as far ahead as that history is long. The what-if flags
+can be combined, and change nothing in the cluster.
 
 DRAIN shows whether a drain would empty the host now. If it differs from FIT, the reason
 follows the table.
@@ -50,8 +51,8 @@ headroom does not restart the VMs of a failed host.
 
 The third table shows the space in each storage pool, and when its growth will fill it.
 
-Finally, it lists the hosts that could be powered off without losing N+1. A host powers
-itself off only if power.may_sleep is set there.`,
+Finally, it lists the hosts that could be powered off without losing N+1, even at the highest
+peak of the stored history. A host powers itself off only if power.may_sleep is set there.`,
 		Example: "  headroom capacity\n  headroom capacity --check --json\n  headroom capacity --without hv1 --add-hosts 2 --host-like hv3\n" +
 			"  headroom capacity --add-vms 10 --vm-like web1 --growth 20",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -137,7 +138,7 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool
 		return
 	}
 	if c.Runway != nil {
-		cli.WriteRow(w, strings.Join(c.Runway.Explain(), "\n"))
+		cli.WriteRow(w, strings.Join(append(c.Runway.Explain(), c.ExplainPeaks()...), "\n"))
 	}
 	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE")
 	var homeless []string

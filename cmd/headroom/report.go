@@ -91,19 +91,9 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 	case c.Surplus == nil:
 		return []string{unknown + " while a host takes no VMs or has a planned drain, or with more than 64 hosts."}
 	case c.Surplus.HostHours == 0:
-		return c.Surplus.Explain(idleWatts)
-	case isMostlyYoung(c):
-		return []string{unknown + " until most VMs have a week of history."}
+		return c.ExplainSurplus(idleWatts)
 	}
 	return append(c.ExplainSurplus(idleWatts), c.Explain()...)
-}
-
-func isMostlyYoung(c *api.Capacity) bool {
-	vms := 0
-	for _, host := range c.Hosts {
-		vms += host.VMs + host.Containers
-	}
-	return 2*(c.YoungVMs+c.YoungContainers) > vms
 }
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport, runway *api.Runway, advice []string) {

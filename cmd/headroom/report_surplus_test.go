@@ -8,10 +8,13 @@ import (
 )
 
 func TestReportNamesNoSpareHostFromTooLittleHistory(t *testing.T) {
-	for young, want := range map[int]string{1: "could do without hv3", 9: "cannot be estimated"} {
-		c := &api.Capacity{Hosts: []api.Loss{{VMs: 10}}, YoungVMs: young, Surplus: &api.Surplus{Always: []string{"hv3"}, HostHours: 168}}
+	for want, surplus := range map[string]*api.Surplus{
+		"could do without hv3": {Always: []string{"hv3"}, HostHours: 168},
+		"cannot be estimated":  {Unconfirmed: []string{"hv3"}, LacksHistory: true},
+	} {
+		c := &api.Capacity{Surplus: surplus}
 		if got := adviseOnSurplus(c, nil, 0); !strings.Contains(got[0], want) {
-			t.Errorf("%d young VMs: %q, want %q", young, got, want)
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

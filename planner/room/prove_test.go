@@ -116,7 +116,7 @@ func TestSpareHostsAreUnknownAfterTheTimeLimit(t *testing.T) {
 		isLate = true
 		return slices.Repeat([]string{"no time is left"}, len(questions))
 	})
-	if got, hasTimedOut := expiring.FindSurplusUntil(new(c.CheckLosses()), func() bool { return isLate }); got != nil || !hasTimedOut {
+	if got, hasTimedOut := expiring.FindSurplusUntil(new(c.CheckLosses()), HourlyPeaks{}, func() bool { return isLate }); got != nil || !hasTimedOut {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -32,6 +32,14 @@ type Changed struct {
 	*Cluster
 	// Unplaced are the VMs that fit nowhere even with all hosts up.
 	Unplaced []Move
+
+	models modelsOf
+}
+
+// WithComparerOf returns the result of one Apply, asking its hosts as another cluster of the same sheets does.
+func (c Changed) WithComparerOf(unchanged *Cluster) Changed {
+	c.Cluster = c.WithComparer(c.models.wrapComparer(unchanged.compare))
+	return c
 }
 
 // maxFillers is how many VMs for each host stand for Scenario.MoreMemory at most.
@@ -63,7 +71,9 @@ func (c *Cluster) Apply(s Scenario) Changed {
 		hosts = append(hosts, h)
 	}
 	slices.SortFunc(hosts, compareNames)
-	return c.withHosts(hosts).WithComparer(models.wrapComparer(c.compare)).receiveUnits(units, sources)
+	out := c.withHosts(hosts).WithComparer(models.wrapComparer(c.compare)).receiveUnits(units, sources)
+	out.models = models
+	return out
 }
 
 func (c *Cluster) receiveUnits(units []*unit, sources []*host) (out Changed) {

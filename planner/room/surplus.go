@@ -2,6 +2,7 @@ package room
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,17 +41,17 @@ const (
 // FindSurplus says which hosts could be off. losses is the result of CheckLosses. It returns nil if a host
 // takes no VMs or is to be drained, and in a cluster of more than 64 hosts.
 func (c *Cluster) FindSurplus(losses *Losses) *Surplus {
-	found, _ := c.FindSurplusUntil(losses, func() bool { return false })
+	found, _ := c.FindSurplusUntil(losses, HourlyPeaks{}, func() bool { return false })
 	return found
 }
 
-// FindSurplusUntil is FindSurplus with a time limit. isLate must stay true once it is. Nothing is known then, because
-// the Comparer may have refused VMs only for lack of time.
-func (c *Cluster) FindSurplusUntil(losses *Losses, isLate func() bool) (_ *Surplus, hasTimedOut bool) {
+// FindSurplusUntil is FindSurplus with older peaks and a time limit. isLate must stay true once it is. Nothing is known
+// then, because the Comparer may have refused VMs only for lack of time.
+func (c *Cluster) FindSurplusUntil(losses *Losses, peaks HourlyPeaks, isLate func() bool) (_ *Surplus, hasTimedOut bool) {
 	if len(c.hosts) > smallCluster || len(c.closed) > 0 || len(c.listAway(0, horizon)) > 0 {
 		return nil, false
 	}
-	s := &surplusSearch{failoverCheck: *c.newFailoverCheck(), isLate: isLate}
+	s := &surplusSearch{failoverCheck: *c.newFailoverCheck(), isLate: isLate, peak: peaks.findHighest(c.now, 24*time.Hour)}
 	s.isBound = map[planner.VMID]bool{}
 	for _, loss := range losses.Hosts {
 		for _, m := range loss.Moves {
@@ -63,12 +64,18 @@ func (c *Cluster) FindSurplusUntil(losses *Losses, isLate func() bool) (_ *Surpl
 	off, out.Limit = s.addConfirmedHosts(c, nil)
 	out.Always = c.listNames(off)
 	out.Needed = c.explainNeeded(off)
+	isOnlyPinned := out.Limit != "" && out.Limit != lacksHosts && out.Limit != lacksRules && s.isKeptOnByGuests(c, off)
 	if slices.Contains([]string{risk.CPU.String(), risk.Disk.String(), risk.Network.String()}, out.Limit) {
 		first := c.findCalmTime()
+		from, lasts := c.now.Add(time.Duration(first)*risk.HistoryStep), calmSteps*risk.HistoryStep
+		s.peak = peaks.findHighest(from, lasts)
 		more, _ := s.addConfirmedHosts(c.withDailyTime(first), off)
 		if out.Daily = c.listNames(more[len(off):]); len(out.Daily) > 0 {
-			out.From, out.Lasts = c.now.Add(time.Duration(first)*risk.HistoryStep), calmSteps*risk.HistoryStep
+			out.From, out.Lasts = from, lasts
 		}
+	}
+	if isOnlyPinned {
+		out.Limit = lacksRules
 	}
 	if isLate() {
 		return nil, true
@@ -80,6 +87,8 @@ func (c *Cluster) FindSurplusUntil(losses *Losses, isLate func() bool) (_ *Surpl
 type surplusSearch struct {
 	failoverCheck
 	isLate func() bool
+	// peak must be left after a failure.
+	peak Remainder
 	// expectsRefusals is true if all other hosts refuse some VM. It needs no capacity after a failure.
 	expectsRefusals bool
 }
@@ -124,10 +133,11 @@ func (s *surplusSearch) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 			return off, ""
 		}
 		more := append(slices.Clone(off), h.ID)
-		if limit != "" && s.lacksTotalMemory(c, more) {
+		lacksAtPeak := c.SumAfterFailure(more...).describeShortage(s.peak)
+		if limit != "" && (lacksAtPeak != "" || s.lacksTotalMemory(c, more)) {
 			continue
 		}
-		if lacks := s.describeShortage(c, more); lacks == "" {
+		if lacks := cmp.Or(s.describeShortage(c, more), lacksAtPeak); lacks == "" {
 			off = more
 		} else {
 			limit = cmp.Or(limit, lacks) // that of the smallest host, which is the easiest to do without
@@ -137,6 +147,29 @@ func (s *surplusSearch) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 		limit = lacksHosts
 	}
 	return off, cmp.Or(limit, lacksRules)
+}
+
+// isKeptOnByGuests reports whether the smallest host that cannot be emptied could be off too if its VMs could leave.
+func (s *surplusSearch) isKeptOnByGuests(c *Cluster, off []planner.HostID) bool {
+	kept := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return h.canBeEmptied() || c.whyNeeded(h, off) != "" })
+	if len(kept) == 0 {
+		return false
+	}
+	h := slices.MinFunc(kept, compareSizes)
+	report := *h.Sheet
+	report.VMs = slices.Clone(report.VMs)
+	assuming := s.failoverCheck
+	assuming.answers = c.WithComparer(nil).newAnswers()
+	assuming.isBound = maps.Clone(s.isBound)
+	for i := range report.VMs {
+		vm := &report.VMs[i]
+		vm.Need.Pin, vm.Stays, vm.DrainStays = "", "", ""
+		delete(assuming.isBound, vm.Need.VM)
+	}
+	hosts := slices.Clone(c.hosts)
+	hosts[slices.Index(hosts, h)] = newHost(&report, c.speed, c.now)
+	more := append(slices.Clone(off), h.ID)
+	return c.SumAfterFailure(more...).describeShortage(s.peak) == "" && assuming.describeShortage(c.withHosts(hosts), more) == ""
 }
 
 // lacksTotalMemory reports whether even all free memory together is too little if some hosts are off and one more fails.
@@ -251,18 +284,7 @@ func (c *Cluster) findCalmTime() (first int) {
 
 // withDailyTime returns the cluster as if each day consisted of the calm time that begins in some steps.
 func (c *Cluster) withDailyTime(first int) *Cluster {
-	reports := make([]*Sheet, len(c.hosts))
-	for i, h := range c.hosts {
-		report := *h.Sheet
-		report.Demand, report.VMs = repeatDailyTime(report.Demand, first), slices.Clone(report.VMs)
-		for k := range report.VMs {
-			if n := &report.VMs[k].Need; n.Profile != nil {
-				n.Profile = repeatDailyTime(n.Profile, first)
-			}
-		}
-		reports[i] = &report
-	}
-	return NewCluster(reports, c.speed, c.policy, c.now)
+	return c.withProfiles(func(p *planner.Profile) *planner.Profile { return repeatDailyTime(p, first) }).WithComparer(nil).WithSpace(nil)
 }
 
 // repeatDailyTime returns a profile with only the calm time of each day. That is repeated, so that 1 % of the

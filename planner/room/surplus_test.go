@@ -37,6 +37,13 @@ func TestSurplusKeepsAHostToSpare(t *testing.T) {
 			change: func(hosts []planner.Host) { hosts[2].Capacity.Memory /= 2 }},
 		"a pinned VM keeps its host": {hosts: newHosts(1, 0.1, 0.1), want: "[b c] [] hosts",
 			change: func(hosts []planner.Host) { hosts[0].VMs[0].Policy.Pin = planner.PinHere }},
+		"only a pin keeps a small host": {hosts: newHosts(3, 0.1, 0.1), want: "[] [] rules",
+			change: func(hosts []planner.Host) {
+				hosts[0].Capacity.Memory /= 4
+				hosts[0].VMs = hosts[0].VMs[:1]
+				hosts[0].VMs[0].Policy.Pin = planner.PinHere
+				hosts[1].VMs = append(hosts[1].VMs, newVM("b3", 0.1, 0.1), newVM("b4", 0.1, 0.1))
+			}},
 		"two rivals need three hosts": {hosts: newHosts(1, 0.1, 0.1), want: "[a] [] rules",
 			change: func(hosts []planner.Host) { hosts[0].VMs[0].Policy.AntiAffinity = []string{"b0"} }},
 	} {
@@ -87,5 +94,23 @@ func TestSurplusLeavesStorageAndVotes(t *testing.T) {
 	}
 	if s := findSurplus(NewCluster(reports, 0, policy, now)); fmt.Sprint(s.Always) != "[b]" || s.Needed["c"] == "" {
 		t.Errorf("with one spare voter: %+v", s)
+	}
+}
+
+func TestSurplusLeavesCapacityForOlderPeaks(t *testing.T) {
+	c := clusterOf(newHosts(1, 0.1, 0.1)...)
+	ofThree := c.SumAfterFailure(c.hosts[0].ID)
+	for want, peak := range map[string]Remainder{
+		"[a] [] cpu":    {Cores: ofThree.Cores},
+		"[] [] cpu":     {Cores: ofThree.Cores + 1},
+		"[a] [] memory": {FreeMemory: ofThree.FreeMemory},
+	} {
+		var peaks HourlyPeaks
+		for hour := range peaks {
+			peaks[hour] = peak
+		}
+		if s, _ := c.FindSurplusUntil(&Losses{}, peaks, func() bool { return false }); fmt.Sprint(s.Always, " ", s.Daily, " ", s.Limit) != want {
+			t.Errorf("got %+v, want %s", s, want)
+		}
 	}
 }

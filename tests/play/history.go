@@ -14,7 +14,8 @@ import (
 	"headroom/internal/hostmodel"
 )
 
-const historyLength = 14 * units.Day
+// historyLength contains the 14 complete days that a runway needs.
+const historyLength = 15 * units.Day
 
 func (c *cluster) writeHistory(ctx context.Context, host int) error {
 	dir := filepath.Join(c.Hosts[host].DataDir(), "history")

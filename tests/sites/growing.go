@@ -5,10 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/history"
 )
 
 // This file has sites with weeks of history and a known future, against which a runway is judged.
@@ -22,15 +20,21 @@ type Growing struct {
 	VMs         []GrowingVM
 	HistoryDays int
 	// EndDay is the first on which N+1 is truly lost; 0: there is none within a year.
-	EndDay int
+	EndDay  int
+	Records Records
 }
 
-// GrowingVM runs from StartDay on.
+// GrowingVM runs from StartDay on, but for the days on which it is Off.
 type GrowingVM struct {
 	Host, StartDay, VCPUs int
 	GiB                   float64
 	Cores                 func(step int) float64
+	Off                   Days
+
+	peak float64 // cores, on a day of level 1
 }
+
+func (vm *GrowingVM) runsOn(day int) bool { return day >= vm.StartDay && !vm.Off.contains(day) }
 
 const (
 	growingHistory = 30
@@ -42,18 +46,33 @@ const (
 func DrawGrowing(seed uint64, grows bool) Growing {
 	r := rand.New(rand.NewPCG(seed, 84))
 	for {
-		var vmsPerDay, risePerDay float64
-		switch {
-		case grows && seed%2 == 0:
-			vmsPerDay = 0.25 + 0.5*r.Float64()
-		case grows:
-			risePerDay = 0.004 + 0.012*r.Float64()
-		}
+		vmsPerDay, risePerDay := drawRates(r, seed, grows)
 		g := drawGrowth(r, vmsPerDay, risePerDay)
 		if left := g.EndDay - g.HistoryDays; grows && left >= 10 && left <= 300 || !grows && g.EndDay == 0 {
 			return g
 		}
 	}
+}
+
+func drawRates(r *rand.Rand, seed uint64, grows bool) (vmsPerDay, risePerDay float64) {
+	switch {
+	case grows && seed%2 == 0:
+		vmsPerDay = 0.25 + 0.5*r.Float64()
+	case grows:
+		risePerDay = 0.004 + 0.012*r.Float64()
+	}
+	return vmsPerDay, risePerDay
+}
+
+// drawGrowingVM returns a VM whose demand follows the levels of the days, and is multiplied by a scale.
+func drawGrowingVM(r *rand.Rand, levels []float64, startDay int, scale float64) GrowingVM {
+	peak, noise := scale*(0.6+1.6*r.Float64()), r.Uint64()
+	vm := GrowingVM{StartDay: startDay, VCPUs: 8, GiB: pick(r, 4., 8, 8, 16, 16, 24), peak: peak}
+	vm.Cores = func(step int) float64 {
+		ofDay := 0.65 - 0.35*math.Cos(2*math.Pi*float64(step)/DaySteps)
+		return peak * levels[step/DaySteps] * ofDay * (0.9 + 0.2*hashToShare(noise, uint64(step)))
+	}
+	return vm
 }
 
 func drawGrowth(r *rand.Rand, vmsPerDay, risePerDay float64) Growing {
@@ -62,18 +81,13 @@ func drawGrowth(r *rand.Rand, vmsPerDay, risePerDay float64) Growing {
 		g.Hosts = append(g.Hosts, HostSpec{Name: fmt.Sprint("hv", i+1), Cores: pick(r, 24., 32), GiB: pick(r, 256., 256, 384)})
 	}
 	levels := drawDailyLevels(r, risePerDay)
-	var peaks []float64
 	addVM := func(day int) {
-		peak, noise := 0.6+1.6*r.Float64(), r.Uint64()
+		scale := 1.0
 		if vmsPerDay > 0 {
-			peak /= 4
+			scale = 0.25
 		}
-		peaks = append(peaks, peak)
-		vm := GrowingVM{Host: g.findEmptiest(), StartDay: day, VCPUs: 8, GiB: pick(r, 4., 8, 8, 16, 16, 24)}
-		vm.Cores = func(step int) float64 {
-			ofDay := 0.65 - 0.35*math.Cos(2*math.Pi*float64(step)/DaySteps)
-			return peak * levels[step/DaySteps] * ofDay * (0.9 + 0.2*hashToShare(noise, uint64(step)))
-		}
+		vm := drawGrowingVM(r, levels, day, scale)
+		vm.Host = g.findEmptiest(day)
 		g.VMs = append(g.VMs, vm)
 	}
 	for range (4 + r.IntN(3)) * len(g.Hosts) {
@@ -84,9 +98,7 @@ func drawGrowth(r *rand.Rand, vmsPerDay, risePerDay float64) Growing {
 		for ; nextStart < float64(day); nextStart += r.ExpFloat64() / vmsPerDay {
 			addVM(day)
 		}
-		if !g.toleratesFailures(peaks, levels[day]) {
-			g.EndDay = day
-		}
+		g.EndDay = g.findEndDay(levels, day, day+1)
 	}
 	return g
 }
@@ -105,34 +117,50 @@ func drawDailyLevels(r *rand.Rand, risePerDay float64) (levels []float64) {
 	return levels
 }
 
-func (g *Growing) listFreeGiB() (free []float64) {
+func (g *Growing) listFreeGiB(day int) (free []float64) {
 	for _, h := range g.Hosts {
 		free = append(free, h.GiB)
 	}
 	for _, vm := range g.VMs {
-		free[vm.Host] -= vm.GiB
+		if vm.runsOn(day) {
+			free[vm.Host] -= vm.GiB
+		}
 	}
 	return free
 }
 
-func (g *Growing) findEmptiest() int {
-	free := g.listFreeGiB()
+func (g *Growing) findEmptiest(day int) int {
+	free := g.listFreeGiB(day)
 	return slices.Index(free, slices.Max(free))
 }
 
+// findEndDay returns the first day from first to end-1 without N+1; 0: there is none.
+func (g *Growing) findEndDay(levels []float64, first, end int) int {
+	for day := first; day < end; day++ {
+		if !g.toleratesFailures(day, levels[day]) {
+			return day
+		}
+	}
+	return 0
+}
+
 // toleratesFailures packs the memory of a failed host's VMs, and the peaks of all VMs, onto the other hosts.
-func (g *Growing) toleratesFailures(peaks []float64, level float64) bool {
+func (g *Growing) toleratesFailures(day int, level float64) bool {
 	for lost := range g.Hosts {
-		var cores, displaced []float64
+		var cores, peaks, displaced []float64
 		for _, h := range g.Hosts {
 			cores = append(cores, h.Cores/level)
 		}
 		for _, vm := range g.VMs {
+			if !vm.runsOn(day) {
+				continue
+			}
+			peaks = append(peaks, vm.peak)
 			if vm.Host == lost {
 				displaced = append(displaced, vm.GiB)
 			}
 		}
-		if !fitsLargestFirst(displaced, slices.Delete(g.listFreeGiB(), lost, lost+1)) || !fitsLargestFirst(peaks, slices.Delete(cores, lost, lost+1)) {
+		if !fitsLargestFirst(displaced, slices.Delete(g.listFreeGiB(day), lost, lost+1)) || !fitsLargestFirst(peaks, slices.Delete(cores, lost, lost+1)) {
 			return false
 		}
 	}
@@ -148,41 +176,4 @@ func fitsLargestFirst(sizes, free []float64) bool {
 		free[i] -= size
 	}
 	return true
-}
-
-// StartGrowing adds the hosts with their history, and waits until their VMs are measured.
-func (s *Site) StartGrowing(g Growing) {
-	now := g.HistoryDays * DaySteps
-	for place, spec := range g.Hosts {
-		vms := slices.DeleteFunc(slices.Clone(g.VMs), func(vm GrowingVM) bool { return vm.Host != place || vm.StartDay >= g.HistoryDays })
-		for i, vm := range vms {
-			spec.VMs = append(spec.VMs, VMSpec{Name: fmt.Sprint(spec.Name, "-", i), VCPUs: vm.VCPUs, GiB: vm.GiB, Cores: vm.Cores(now - 1)})
-		}
-		h := s.AddHostWithoutAgent(spec)
-		cores, allocated := make([]float64, now), make([]float64, now)
-		for i, vm := range vms {
-			var own []float64
-			for step := vm.StartDay * DaySteps; step < now; step++ {
-				own = append(own, vm.Cores(step))
-				cores[step] += vm.Cores(step)
-				allocated[step] += 1024 * vm.GiB
-			}
-			h.importSeries(history.Key{VM: spec.VMs[i].Name, Signal: history.CPUDemand}, own[max(0, len(own)-7*DaySteps):])
-		}
-		h.importSeries(history.Key{VM: history.HostKey, Signal: history.CPUDemand}, cores)
-		h.importSeries(history.Key{VM: history.MachineKey, Signal: history.Memory}, allocated)
-		h.StartAgent()
-	}
-	time.Sleep(6 * time.Minute)
-}
-
-// importSeries stores five-minute means that end now.
-func (h *Host) importSeries(key history.Key, means []float64) {
-	points := make([]history.Point, len(means))
-	for i, mean := range means {
-		points[i] = history.Point{At: time.Now().Add(time.Duration(i-len(means)) * api.ImportStep), Mean: mean}
-	}
-	if err := h.Store.Import(key, points); err != nil {
-		h.site.T.Fatal(err)
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,10 +36,10 @@ func TestRunwayAndItsExtension(t *testing.T) {
 		if first := runway.Trends[0]; first.Resource != api.ResourceMemory || first.EarliestAt.After(truth) || first.LatestAt.Before(truth) {
 			s.T.Fatalf("N+1 is lost on %s: %v", truth, runway.Explain())
 		}
-		for lacking, want := range []api.RunwayState{api.RunwayBeyondYear, api.RunwayEnds} {
-			got := hv1.askWhatIf(api.Scenario{AddHosts: runway.Extension.Hosts - 2*lacking, HostLike: runway.Extension.Like}).Runway
+		for lacking, want := range []api.RunwayState{api.RunwayBeyondHorizon, api.RunwayEnds} {
+			got := hv1.askWhatIf(api.Scenario{AddHosts: runway.Extension.Hosts - lacking, HostLike: runway.Extension.Like}).Runway
 			if got.State != want {
-				s.T.Errorf("%v; with %d hosts fewer: %v", runway.Explain(), 2*lacking, got.Explain())
+				s.T.Errorf("%v; with %d hosts fewer: %v", runway.Explain(), lacking, got.Explain())
 			}
 		}
 		time.Sleep(7 * time.Minute)
@@ -128,4 +129,79 @@ func TestRuleThatKeepsAHostOnIsNamed(t *testing.T) {
 			s.T.Errorf("only anti-affinity needs hv1: %+v", got)
 		}
 	})
+}
+
+// newQuietSite returns hosts of 16 cores and 128 GiB, without VMs.
+func newQuietSite(hosts, historyDays int) Growing {
+	g := Growing{HistoryDays: historyDays}
+	for i := range hosts {
+		g.Hosts = append(g.Hosts, HostSpec{Name: fmt.Sprint("hv", i+1), Cores: 16, GiB: 128})
+	}
+	return g
+}
+
+func TestRunwayAgreesWithThePlanAndWithNPlus1(t *testing.T) {
+	quiet := func(int) float64 { return 0.2 }
+	g := newQuietSite(3, 20)
+	g.VMs = []GrowingVM{{VCPUs: 2, GiB: 80, Cores: quiet}}
+	for i := range 6 {
+		g.VMs = append(g.VMs, GrowingVM{Host: 1 + i%2, VCPUs: 2, GiB: 18, Cores: quiet})
+	}
+	Run(t, "advise", func(s *Site) {
+		s.StartGrowing(g)
+		hv1 := s.Hosts[0]
+		r := Ask[api.Capacity](hv1, "GET /capacity", nil).Runway
+		if steps := len(hv1.AskPlan().Steps); r.Extension != nil || r.RepairMigrations != 1 || steps != 1 {
+			s.T.Errorf("the plan restores N+1 in %d steps, but: %v", steps, r.Explain())
+		}
+		hv1.AddVM(VMSpec{Name: "licensed", VCPUs: 1, GiB: 1, Cores: 0.1, OnHosts: []string{"hv1", "sold"}})
+		s.WarmUp()
+		if r := Ask[api.Capacity](hv1, "GET /capacity", nil).Runway; !strings.Contains(r.Summary(), "no other host may run licensed") {
+			s.T.Errorf("a rule breaks N+1, but: %v", r.Explain())
+		}
+	})
+}
+
+// The VMs need 12 cores, and needed 52 thirty and sixty days ago. Three hosts have 48.
+func TestGivingUpCapacityRespectsAnImportedMonthEnd(t *testing.T) {
+	g := newQuietSite(4, 65)
+	g.Records.ImportedDays = g.HistoryDays
+	closing := func(step int) float64 {
+		if step/DaySteps%30 == 5 {
+			return 6.5
+		}
+		return 1.5
+	}
+	for i := range 8 {
+		g.VMs = append(g.VMs, GrowingVM{Host: i % 4, VCPUs: 8, GiB: 8, Cores: closing})
+	}
+	Run(t, "advise", func(s *Site) {
+		peak := "52.0 cores on " + time.Now().Add(-(29*24+1)*time.Hour).Format(time.DateOnly)
+		s.StartGrowing(g)
+		hv1 := s.Hosts[0]
+		c := Ask[api.Capacity](hv1, "GET /capacity", nil)
+		if c.Surplus.HostHours > 0 || c.Runway.State != api.RunwayNoTrend || c.Runway.ImportedDays != c.Runway.HistoryDays {
+			s.T.Errorf("%v %v", c.ExplainSurplus(0), c.Runway.Explain())
+		}
+		without := hv1.askWhatIf(api.Scenario{Without: []string{"hv3", "hv4"}})
+		for _, sentences := range [][]string{c.ExplainPeaks(), c.ExplainSurplus(0), without.ExplainPeaks(), hv1.AskDryRun("for_s=86400").Explain()} {
+			if text := strings.Join(sentences, " "); !strings.Contains(text, peak) {
+				s.T.Errorf("got %q, want %q", text, peak)
+			}
+		}
+	})
+}
+
+func TestNoHostIsSpareWithoutAWeekOfHistory(t *testing.T) {
+	for days, want := range map[int]string{3: "cannot be estimated", 8: "could do without"} {
+		g := newQuietSite(3, days)
+		g.VMs = []GrowingVM{{VCPUs: 2, GiB: 8, Cores: func(int) float64 { return 0.2 }}}
+		Run(t, "advise", func(s *Site) {
+			s.StartGrowing(g)
+			c := Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil)
+			if text := c.ExplainSurplus(0)[0]; !strings.Contains(text, want) || len(c.Surplus.Always) != days/7 {
+				s.T.Errorf("after %d days: %s", days, text)
+			}
+		})
+	}
 }

@@ -198,12 +198,13 @@ func (j *judge) checkAnswers() {
 
 // checkSurplus checks that the VMs of the hosts that could be off have places, also when one more host is lost.
 func (j *judge) checkSurplus(s *api.Surplus) {
-	if s == nil || len(s.Always) == 0 {
+	if s == nil || len(s.Always)+len(s.Unconfirmed) == 0 {
 		return
 	}
+	spare := slices.Concat(s.Always, s.Unconfirmed)
 	var off []*Host
 	var vms []VMSpec
-	for _, name := range s.Always {
+	for _, name := range spare {
 		h := j.FindHost(name)
 		off, vms = append(off, h), append(vms, h.ListVMs()...)
 		if h.ReservedGiB > 0 || slices.ContainsFunc(h.ListVMs(), func(vm VMSpec) bool { return !vm.mayLeave() }) {
@@ -221,7 +222,7 @@ func (j *judge) checkSurplus(s *api.Surplus) {
 		}
 		all := slices.Concat(vms, lost.vms)
 		if len(all) <= searchLimit && !canPack(all, j.listBins(append(off, lost.Host)...), 1) {
-			j.report(Contradiction, "capacity says that %v could be off, and then %s cannot be lost: %s", s.Always, lost.Name, j.DescribeLayout())
+			j.report(Contradiction, "capacity says that %v could be off, and then %s cannot be lost: %s", spare, lost.Name, j.DescribeLayout())
 		}
 	}
 }

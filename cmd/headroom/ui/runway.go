@@ -25,7 +25,7 @@ type runwayChart struct {
 	Levels        []level
 
 	Area, Daily, Trend, Limit string // paths
-	// Range is when it may run out; nil: not within a year.
+	// Range is when it may run out; nil: not within the horizon.
 	Range *band
 }
 
@@ -33,19 +33,19 @@ func newRunwayView(c *api.Capacity) runwayView {
 	if c.Runway == nil {
 		return runwayView{Sentences: []string{"Runway unknown: the agent has not reported one."}}
 	}
-	view := runwayView{Sentences: c.Runway.Explain()}
+	view := runwayView{Sentences: append(c.Runway.Explain(), c.ExplainPeaks()...)}
 	for _, t := range c.Runway.Trends {
 		if (len(t.Daily) > 0 || t.PerDay > 0) && len(view.Charts) < maxRunwayCharts {
-			view.Charts = append(view.Charts, drawRunway(t, c.At))
+			view.Charts = append(view.Charts, drawRunway(t, c.At, c.Runway.CountDaysAhead()))
 			view.HasTrend = view.HasTrend || t.PerDay > 0
 		}
 	}
 	return view
 }
 
-func drawRunway(t api.RunwayTrend, now time.Time) runwayChart {
+func drawRunway(t api.RunwayTrend, now time.Time, horizonDays int) runwayChart {
 	const margin = 1.1
-	frame := newTimeAxis(now.AddDate(0, 0, -len(t.Daily)), findChartEnd(t, now), 5)
+	frame := newTimeAxis(now.AddDate(0, 0, -len(t.Daily)), findChartEnd(t, now, horizonDays), 5)
 	p := &frame.axis
 	_, peak := summarizeValues(t.Daily)
 	highest := margin * max(peak, t.Level, t.Limit, 1)
@@ -74,7 +74,7 @@ func drawRunway(t api.RunwayTrend, now time.Time) runwayChart {
 	chart.Legend = format(t.Level) + ", plus " + format(30*t.PerDay) + " a month; limit " + format(t.Limit)
 	end := point{t.EndsAt, t.Limit}
 	if t.EndsAt.IsZero() {
-		end = point{p.To, t.Level + api.RunwayDays*t.PerDay}
+		end = point{p.To, t.Level + float64(horizonDays)*t.PerDay}
 	}
 	chart.Trend = p.line([][]point{{{now, t.Level}, end}})
 	chart.Limit = p.line([][]point{{{p.From, t.Limit}, {p.To, t.Limit}}})
@@ -84,12 +84,12 @@ func drawRunway(t api.RunwayTrend, now time.Time) runwayChart {
 	return chart
 }
 
-func findChartEnd(t api.RunwayTrend, now time.Time) time.Time {
+func findChartEnd(t api.RunwayTrend, now time.Time, horizonDays int) time.Time {
 	switch {
 	case t.PerDay <= 0:
 		return now
 	case t.LatestAt.IsZero():
-		return now.AddDate(0, 0, api.RunwayDays)
+		return now.AddDate(0, 0, max(horizonDays, int(t.EndsAt.Sub(now)/units.Day)))
 	}
 	return t.LatestAt.AddDate(0, 0, 14)
 }

@@ -26,7 +26,9 @@ func TestOnlySteadyGrowthIsATrend(t *testing.T) {
 		"shrinking":                        {api.Values{9, 8, 7, 6, 5, 4, 3}, 0},
 		"less than a week":                 {api.Values{1, 2, 3, 4, 5, 6}, 0},
 	} {
-		if got := fitTrend(c.daily).perDay; got != c.want {
+		vm := &VM{Entry: usage.Entry{IsRunning: true}, dailyMemory: c.daily}
+		AssessVMs(&api.Assessment{}, []*VM{vm}, time.Time{})
+		if got := vm.trend.PerDay; got != c.want {
 			t.Errorf("%s: %v per day, want %v", name, got, c.want)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/internal/support/growth"
 	"headroom/agent/units"
 )
 
@@ -37,6 +38,8 @@ type VM struct {
 	use         usage.Use
 	earlier     usage.Use // only its peaks are meaningful
 	dailyMemory api.Values
+	// trend is that of dailyMemory. AssessVMs sets it for a running guest.
+	trend growth.Trend
 }
 
 // MergeAccounts combines the accounts of each host, given by its name. The result is sorted by the VMs' names.
@@ -124,43 +127,42 @@ func ListConsumers(vms []*VM) []api.Consumer {
 
 // AssessVMs adds the guests that waited, are oversized or grow.
 func AssessVMs(a *api.Assessment, guests []*VM, now time.Time) {
+	for _, guest := range guests {
+		if guest.IsRunning {
+			guest.trend = growth.FitTrend(guest.dailyMemory)
+		}
+	}
 	a.SlowStorages = listSlowStorages(guests)
 	vms := slices.DeleteFunc(slices.Clone(guests), func(guest *VM) bool { return guest.IsContainer })
-	a.Waited = listWaited(vms)
-	a.Slowed = listSlowed(vms)
-	a.Growing = listGrowing(vms, now)
+	found := listFindings(vms, now)
+	a.Waited, a.Slowed, a.Growing = found.Waited, found.Slowed, found.Growing
 	assessSizes(a, vms) // lower limits of a container would free nothing
 	containers := slices.DeleteFunc(slices.Clone(guests), func(guest *VM) bool { return !guest.IsContainer })
 	if len(containers) > 0 {
-		a.Containers = &api.ContainerFindings{Waited: listWaited(containers), Slowed: listSlowed(containers), Growing: listGrowing(containers, now)}
+		a.Containers = listFindings(containers, now)
 	}
 }
 
-func listWaited(guests []*VM) []api.Consumer {
-	waited := slices.DeleteFunc(ListConsumers(guests), func(c api.Consumer) bool { return c.WorstAt == nil })
-	slices.SortStableFunc(waited, func(a, b api.Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
-	return waited
-}
-
-func listSlowed(guests []*VM) []api.Consumer {
-	slowed := slices.DeleteFunc(ListConsumers(guests), func(c api.Consumer) bool { return c.Loss == nil || c.Loss.Total < minLoss })
-	slices.SortStableFunc(slowed, func(a, b api.Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
-	return slowed
+func listFindings(guests []*VM, now time.Time) *api.GuestFindings {
+	consumers := ListConsumers(guests)
+	found := &api.GuestFindings{
+		Waited:  slices.DeleteFunc(slices.Clone(consumers), func(c api.Consumer) bool { return c.WorstAt == nil }),
+		Slowed:  slices.DeleteFunc(consumers, func(c api.Consumer) bool { return c.Loss == nil || c.Loss.Total < minLoss }),
+		Growing: listGrowing(guests, now),
+	}
+	found.Sort()
+	return found
 }
 
 func listGrowing(guests []*VM, now time.Time) []api.GrowingVM {
 	growing := []api.GrowingVM{}
 	for _, guest := range guests {
-		if !guest.IsRunning {
-			continue
-		}
-		growth := fitTrend(guest.dailyMemory)
+		used := growth.FindRecentLevel(guest.dailyMemory, 1)
 		size := guest.LatestSize()
-		if fullAt := growth.findCrossing(now, growth.latest, size.MemoryMiB); fullAt != nil {
-			growing = append(growing, api.GrowingVM{VM: guest.ID, Name: guest.Name, MemoryMiB: size.MemoryMiB, MiBPerDay: growth.perDay, FullAt: *fullAt})
+		if fullAt := findCrossing(guest.trend, now, used, size.MemoryMiB); fullAt != nil {
+			growing = append(growing, api.GrowingVM{VM: guest.ID, Name: guest.Name, MemoryMiB: size.MemoryMiB, MiBPerDay: guest.trend.PerDay, FullAt: *fullAt})
 		}
 	}
-	slices.SortStableFunc(growing, func(a, b api.GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
 	return growing
 }
 
@@ -175,7 +177,7 @@ func assessSizes(a *api.Assessment, vms []*VM) {
 			continue
 		}
 		a.SizedVMs++
-		if o := vm.suggestSize(fitTrend(vm.dailyMemory)); o.SuggestedVCPUs < o.VCPUs || o.SuggestedMiB < o.MemoryMiB {
+		if o := vm.suggestSize(); o.SuggestedVCPUs < o.VCPUs || o.SuggestedMiB < o.MemoryMiB {
 			a.Oversized = append(a.Oversized, o)
 		}
 	}
@@ -188,7 +190,7 @@ func assessSizes(a *api.Assessment, vms []*VM) {
 // hasEnoughHistory allows for short gaps, so that a report of exactly minDays can judge.
 func hasEnoughHistory(s usage.Sum) bool { return s.Seconds >= 0.95*minDays*units.Day.Seconds() }
 
-func (vm *VM) suggestSize(growth trend) api.OversizedVM {
+func (vm *VM) suggestSize() api.OversizedVM {
 	size := vm.LatestSize()
 	o := api.OversizedVM{
 		VM: vm.ID, Name: vm.Name, Days: math.Round(vm.use.CPU.Seconds / units.Day.Seconds()),
@@ -202,7 +204,7 @@ func (vm *VM) suggestSize(growth trend) api.OversizedVM {
 	}
 	if hasEnoughHistory(vm.use.GuestMemory) {
 		o.PeakMiB = new(max(vm.use.GuestMemory.Peak, vm.earlier.GuestMemory.Peak))
-		expected := *o.PeakMiB + growth.perDay*float64(growth.horizonDays())
+		expected := *o.PeakMiB + vm.trend.PerDay*float64(vm.trend.HorizonDays())
 		if memory := max(minMemory, gib*math.Ceil(sizeMargin*expected/gib)); memory <= size.MemoryMiB/2 {
 			o.SuggestedMiB = memory
 		}

@@ -50,7 +50,9 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 	s.addPlan(ctx, a, g, hosts)
 	assessment.AssessVMs(a, vms, p.To)
 	if len(withoutLoad) == 0 {
-		a.Trend = assessment.FindMemoryTrend(hosts, p.To)
+		if history, missing := s.GatherLevels(ctx); len(missing) == 0 {
+			a.Trend = assessment.FindMemoryTrend(hosts, history.AllocatedMiB, p.To)
+		}
 	}
 	slices.Reverse(a.Migrations)
 	for _, m := range slices.Concat(withoutVMs, withoutLoad, withoutDisplaced) {

@@ -85,6 +85,8 @@ func FuzzRequest(f *testing.F) {
 		checkAnswer(t, s, diagnosisMethod, r)
 		checkAnswer(t, s, activityMethod, r)
 		checkAnswer(t, s, loadMethod, r)
+		r.AllLevels = true
+		checkAnswer(t, s, levelsMethod, r)
 		checkAnswer(t, s, displacedMethod, r)
 	})
 }

@@ -2,72 +2,96 @@ package queries
 
 import (
 	"context"
+	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/history"
 	"headroom/agent/internal/analysis/usage"
-	"headroom/agent/units"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/support/levels"
 )
 
-const (
-	levelDays   = 8 * 7
-	hoursPerDay = 24
-	// A day counts if leastHours of it are known. Its CPU demand is that of its third busiest hour.
-	leastHours   = 18
-	busyQuantile = 0.9
-)
+// leastOfHour must be measured for an hour to count. Otherwise a VM that fails over would count on both hosts.
+const leastOfHour = 55 * time.Minute
 
-var levelsMethod = method[hourlyLevels]{"history-levels", (*Service).answerLevels}
+var levelsMethod = method[levelsAnswer]{"history-levels", (*Service).answerLevels}
 
-// hourlyLevels are the means of a host's VMs together.
-type hourlyLevels struct {
-	Cores     api.Values `json:"cores"`
-	Allocated api.Values `json:"allocated_mib"`
+// levelsAnswer has the hourly means of a host's VMs together. Earlier releases send only the Series, for the whole grid.
+type levelsAnswer struct {
+	levels.Series
+	Imported  levels.Series `json:"imported,omitzero"`
+	CoreSpeed float64       `json:"core_speed,omitempty"`
+	// Absent are its copies of hosts that cannot answer.
+	Absent []levels.Host `json:"absent,omitempty"`
 }
 
-func (s *Service) answerLevels(_ context.Context, r request) (hourlyLevels, error) {
-	table, err := s.reader.ReadHost(r.Grid, usage.MetricDemand)
-	return hourlyLevels{table.Measured[usage.MetricDemand].Mean, table.Measured[api.MetricMemoryAllocated].Mean}, err
+func (s *Service) answerLevels(ctx context.Context, r request) (out levelsAnswer, err error) {
+	out.Series = levels.NewSeries(levels.HourOf(r.Grid.From), levels.HourOf(r.Grid.End()), math.NaN())
+	if err := s.readHours(history.Key{VM: history.HostKey, Signal: history.CPUDemand}, out.First, out.Cores); err != nil {
+		return out, err
+	}
+	if err := s.readHours(history.Key{VM: history.MachineKey, Signal: history.Memory}, out.First, out.Allocated); err != nil || !r.AllLevels {
+		return out, err
+	}
+	out.Series = out.Trim(out.First, out.End())
+	out.CoreSpeed = s.opts.View().Host.CoreSpeed
+	if out.Imported, err = s.readImportedLevels(ctx, out.First); err != nil {
+		return out, err
+	}
+	out.Absent, err = s.readAbsentLevels()
+	return out, err
 }
 
-// GatherLevels returns the CPU demand and the allocated memory of all VMs for each 24 hours up to now.
-func (s *Service) GatherLevels(ctx context.Context) (cores, allocatedMiB api.Values, missing []api.SilentHost) {
-	end := time.Now().Truncate(time.Hour)
-	g := usage.NewGrid(end.Add(-levelDays*units.Day), end, time.Hour)
-	answers, missing := levelsMethod.askAll(ctx, s, request{Grid: g})
-	sum := hourlyLevels{g.NewValues(), g.NewValues()}
-	for _, a := range answers {
-		sum.Cores = usage.AddValues(sum.Cores, a.answer.Cores)
-		sum.Allocated = usage.AddValues(sum.Allocated, a.answer.Allocated)
+// readHours sets the means of the complete hours from first on.
+func (s *Service) readHours(key history.Key, first levels.Hour, means api.Values) error {
+	from, to := first.Time(), (first + levels.Hour(len(means))).Time()
+	step := s.opts.Store.RangeStep(from, usage.CoarseStep)
+	points, err := s.opts.Store.Range(key, from, to, usage.CoarseStep)
+	if err != nil {
+		return fmt.Errorf("read the history of the host: %w", err)
 	}
-	first := 0
-	for _, a := range answers {
-		first = max(first, findRollout(a.answer.Allocated, sum.Allocated))
+	sums, covered := make([]float64, len(means)), make([]time.Duration, len(means))
+	for _, p := range points {
+		for at, end := max(0, p.At.Sub(from)), min(to.Sub(from), p.At.Sub(from)+step); at < end; {
+			part := min(end-at, time.Hour-at%time.Hour)
+			sums[at/time.Hour] += p.Mean * part.Seconds()
+			covered[at/time.Hour] += part
+			at += part
+		}
 	}
-	for from := (first + hoursPerDay - 1) / hoursPerDay * hoursPerDay; from < g.Len; from += hoursPerDay {
-		cores = append(cores, summariseDay(sum.Cores[from:][:hoursPerDay], busyQuantile))
-		allocatedMiB = append(allocatedMiB, summariseDay(sum.Allocated[from:][:hoursPerDay], 0.5))
+	for hour := range means {
+		if covered[hour] >= leastOfHour {
+			means[hour] = sums[hour] / covered[hour].Seconds()
+		}
 	}
-	return cores, allocatedMiB, missing
+	return nil
 }
 
-// findRollout returns the hour in which an agent began to measure VMs that ran before, which must not look like growth.
-// It is 0 for a host that joined empty, or took its VMs from the others.
-func findRollout(own, cluster api.Values) int {
-	first := slices.IndexFunc(own, usage.IsKnown)
-	if first > 0 && own[first] > 0 && cluster[first]-usage.OrZero(cluster[first-1]) > own[first]/2 {
-		return first
-	}
-	return 0
+// GatherLevels returns the load of all VMs together, in cores of this host's speed.
+func (s *Service) GatherLevels(ctx context.Context) (levels.History, []api.SilentHost) {
+	now := time.Now()
+	answered, absent, missing := s.askLevels(ctx, s.listHosts())
+	return levels.Combine(answered, absent, s.opts.View().Host.CoreSpeed, now), missing
 }
 
-func summariseDay(hours api.Values, quantile float64) float64 {
-	const maxLevel = 1e12
-	known := slices.DeleteFunc(slices.Clone(hours), func(level float64) bool { return !(level >= 0 && level < maxLevel) })
-	if len(known) < leastHours {
-		return math.NaN()
+// askLevels returns the history of some hosts, and their copies of absent ones.
+func (s *Service) askLevels(ctx context.Context, targets []hosts.Host) (answered, absent []levels.Host, missing []api.SilentHost) {
+	first := levels.HourOf(time.Now()) - levels.MaxHours
+	r := request{Grid: usage.Grid{From: first.Time(), Step: time.Hour, Len: levels.MaxHours}, AllLevels: true}
+	replies := levelsMethod.askHosts(ctx, s, r, targets...)
+	for _, reply := range replies {
+		if reply.Missing != nil {
+			continue
+		}
+		a := reply.Answer
+		if a.First == 0 {
+			a.First = first
+		}
+		answered = append(answered, levels.Host{ID: string(reply.Host.ID), Name: reply.Host.Name, CoreSpeed: a.CoreSpeed,
+			Measured: a.Series, Imported: a.Imported})
+		absent = append(absent, a.Absent[:min(len(a.Absent), maxAbsentHosts)]...)
 	}
-	return usage.Quantile(known, quantile)
+	return answered, absent, replies.ListMissing()
 }

@@ -1,7 +1,7 @@
 // Package queries answers questions about the history of the whole cluster: timelines, consumers, diagnoses and the
 // report's assessment. The host that is asked gathers the parts from all others. Begin at Service.
 //
-// A host that does not answer is named in the result. Answers of other hosts are only shown, and decide nothing.
+// A host that does not answer is named in the result. Answers of other hosts only affect what is shown or advised.
 package queries
 
 import (
@@ -66,6 +66,7 @@ type Service struct {
 	reader  usage.Reader
 	ledger  usage.Ledger
 	catalog *usage.Catalog
+	imports importCache
 	readers work.Semaphore
 }
 
@@ -99,13 +100,17 @@ func (s *Service) Run(ctx context.Context) error {
 			s.warmCaches(ctx)
 		}
 	})
+	warming.Go(func() { work.Repeat(ctx, firstCopy, copyInterval, s.copyLevels) })
 	work.Repeat(ctx, catalogInterval, catalogInterval, func(context.Context) { s.updateCatalog() })
 	warming.Wait()
 	return nil
 }
 
 // ForgetVM must be called when older data was added to the history of a VM.
-func (s *Service) ForgetVM(id string) { s.ledger.ForgetVM(id) }
+func (s *Service) ForgetVM(id string) {
+	s.ledger.ForgetVM(id)
+	s.imports.forgetVM(id)
+}
 
 func (s *Service) updateCatalog() {
 	v := s.opts.View()
@@ -154,6 +159,8 @@ type request struct {
 	Incidents []api.Incident `json:"incidents,omitempty"`
 	// ForSizing asks for the peaks of all stored days, too.
 	ForSizing bool `json:"for_sizing,omitempty"`
+	// AllLevels asks levelsMethod for imports and absent hosts too, and lets it leave out unknown hours.
+	AllLevels bool `json:"all_levels,omitempty"`
 }
 
 // method is a question that each host answers from its own history.

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/support/levels"
 	"headroom/agent/internal/support/work"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/peers"
@@ -25,8 +26,8 @@ type Options struct {
 	Mesh     peers.Mesh // nil: the host stands alone
 	Hosts    *hosts.Inventory
 	Surveyor *survey.Surveyor
-	// GatherLevels returns the cluster's CPU demand and allocated memory of each day; nil: there is no history.
-	GatherLevels func(context.Context) (cores, allocatedMiB api.Values, missing []api.SilentHost)
+	// GatherLevels returns the cluster's CPU demand and allocated memory; nil: there is no history.
+	GatherLevels func(context.Context) (levels.History, []api.SilentHost)
 }
 
 // Checker is safe for concurrent use.

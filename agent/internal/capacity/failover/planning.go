@@ -75,12 +75,16 @@ func listRemaining(reports []*room.Sheet, s room.Scenario) []*room.Sheet {
 	return slices.DeleteFunc(slices.Clone(reports), func(report *room.Sheet) bool { return slices.Contains(s.Without, report.ID) })
 }
 
+// ListPeaks compares the peaks of the stored history with some hosts.
+func (s *Checker) ListPeaks(ctx context.Context, left room.Remainder) []api.StoredPeak {
+	history, _ := s.opts.GatherLevels(ctx) // the others have copies of a missing host's
+	return history.ListPeaks(left)
+}
+
 // computeRunway completes the input with the history, and with what keeps the cluster from being judged.
-func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, in runway.Input) *api.Runway {
-	missing := q.reports.Unreachable
-	if len(missing) == 0 && ctx.Err() == nil && s.opts.GatherLevels != nil {
-		in.Cores, in.AllocatedMiB, missing = s.opts.GatherLevels(ctx)
-	}
+func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, losses []api.Loss, in runway.Input) *api.Runway {
+	missing := slices.Concat(q.reports.Unreachable, q.withoutHistory)
+	refused := listRefusedVMs(losses)
 	closed := slices.IndexFunc(in.Reports, func(report *room.Sheet) bool { return report.Closed != "" })
 	switch asleep := s.opts.Hosts.ListSleepingNames(); {
 	case len(asleep) > 0:
@@ -89,13 +93,28 @@ func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, in runway
 		in.WhyUnknown = fmt.Sprintf("%s is missing (%s)", missing[0].Host, missing[0].Problem)
 	case closed >= 0:
 		in.WhyUnknown = in.Reports[closed].Name + " takes no VMs at the moment"
+	case len(refused) > 0:
+		in.WhyUnknown = "N+1 is not met whatever the growth, because no other host may run " + names.ListFew(refused)
 	}
+	in.History = q.history
 	in.Now = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, runwayTime)
 	defer cancel()
-	in.Cluster = q.newCluster(ctx)
+	in.Cluster = q.askUntil(ctx)
 	in.IsLate = func() bool { return ctx.Err() != nil }
 	return runway.Compute(in)
+}
+
+// listRefusedVMs names the VMs that break N+1 because of rules or incompatible hosts.
+func listRefusedVMs(losses []api.Loss) (refused []string) {
+	for _, l := range losses {
+		for _, vm := range l.Homeless {
+			if vm.IsBound && !vm.IsTied {
+				refused = append(refused, vm.Name)
+			}
+		}
+	}
+	return refused
 }
 
 // refreshRunway renews the result of LatestRunway.
@@ -109,8 +128,8 @@ func (s *Checker) refreshRunway(ctx context.Context) {
 }
 
 func (s *Checker) hasHistoryForTrend(ctx context.Context) bool {
-	cores, _, _ := s.opts.GatherLevels(ctx)
-	return growth.FitTrend(cores).Days >= growth.TrendDays
+	history, _ := s.opts.GatherLevels(ctx)
+	return growth.FitTrend(history.Cores).Days >= growth.TrendDays
 }
 
 // watchesRunway reports whether this is the live host with the lowest ID.

@@ -9,6 +9,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/runway"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/support/levels"
+	"headroom/planner"
 	"headroom/planner/room"
 )
 
@@ -25,16 +27,16 @@ const (
 type capacityQuery struct {
 	reports  survey.Reports
 	comparer *survey.Comparer
-	scenario *room.Scenario // nil: the cluster as it is
+	// cluster is as it would be after the scenario, which adds addedCores to its demand.
+	cluster        room.Changed
+	addedCores     planner.Cores
+	history        levels.History
+	withoutHistory []api.SilentHost
 }
 
-// newCluster returns the cluster for one part of the answer. It asks its hosts until ctx ends.
-func (q *capacityQuery) newCluster(ctx context.Context) room.Changed {
-	cluster := q.comparer.NewCluster(ctx)
-	if q.scenario == nil {
-		return room.Changed{Cluster: cluster}
-	}
-	return cluster.Apply(*q.scenario)
+// askUntil returns the cluster for one part of the answer. It asks its hosts until ctx ends.
+func (q *capacityQuery) askUntil(ctx context.Context) room.Changed {
+	return q.cluster.WithComparerOf(q.comparer.NewCluster(ctx))
 }
 
 func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Capacity, error) {
@@ -45,7 +47,10 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Ca
 		return api.Capacity{}, err
 	}
 	q := &capacityQuery{reports: reports, comparer: s.opts.Surveyor.NewCachingComparer(&reports)}
-	_, measured := s.opts.Surveyor.NewCluster(&reports).SumCapacity()
+	forLosses, cancelLosses := context.WithTimeout(ctx, lossesTime)
+	defer cancelLosses()
+	q.cluster.Cluster = q.comparer.NewCluster(forLosses)
+	_, measured := q.cluster.SumCapacity()
 	var scenario room.Scenario
 	if !asked.IsZero() {
 		if len(reports.Received) == 0 {
@@ -54,9 +59,11 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Ca
 		if scenario, err = resolveScenario(&asked, reports.Received, measured.Memory); err != nil {
 			return api.Capacity{}, err
 		}
-		q.scenario = &scenario
+		q.cluster = q.cluster.Apply(scenario)
+		_, needs := q.cluster.SumCapacity()
+		q.addedCores = max(0, needs.CPU-measured.CPU)
 	}
-	out, losses := q.checkLosses(ctx)
+	out, losses := q.checkLosses()
 	if !asked.IsZero() {
 		out.Scenario = &asked
 	}
@@ -65,8 +72,13 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Ca
 	if losses == nil {
 		cancel() // the other parts need the same comparisons, and more
 	}
-	out.Runway = s.computeRunway(ctx, q, runway.Input{Reports: remaining.Received, MeasuredCores: measured.CPU, Storage: out.Storage})
+	if len(out.Silent) == 0 && ctx.Err() == nil && s.opts.GatherLevels != nil {
+		q.history, q.withoutHistory = s.opts.GatherLevels(ctx)
+	}
+	addedShare := float64(q.addedCores / max(1e-3, measured.CPU))
+	out.Runway = s.computeRunway(ctx, q, out.Hosts, runway.Input{Reports: remaining.Received, AddedShare: addedShare, Storage: out.Storage})
 	if len(out.Silent)+len(out.Unplaced) == 0 {
+		out.Peaks = q.listPeaks()
 		out.Surplus = q.findSurplus(ctx, losses, s.opts.Hosts.ListSleepingNames())
 	}
 	out.Notes = slices.Concat(q.comparer.ListNotes(), s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1"), out.Notes)
@@ -74,12 +86,9 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Ca
 }
 
 // checkLosses returns the part of the answer about N+1. The losses are nil if it has reached its time limit.
-func (q *capacityQuery) checkLosses(ctx context.Context) (api.Capacity, *room.Losses) {
-	ctx, cancel := context.WithTimeout(ctx, lossesTime)
-	defer cancel()
-	cluster := q.newCluster(ctx)
-	losses := cluster.CheckLosses()
-	out := describeCapacity(&q.reports, &losses, cluster.Unplaced)
+func (q *capacityQuery) checkLosses() (api.Capacity, *room.Losses) {
+	losses := q.cluster.CheckLosses()
+	out := describeCapacity(&q.reports, &losses, q.cluster.Unplaced)
 	if q.comparer.HasExpired() {
 		dropUnproven(&out)
 		return out, nil
@@ -110,9 +119,37 @@ func (q *capacityQuery) findSurplus(ctx context.Context, losses *room.Losses, as
 	}
 	ctx, cancel := context.WithTimeout(ctx, surplusTime)
 	defer cancel()
-	found, hasTimedOut := q.newCluster(ctx).FindSurplusUntil(losses, func() bool { return ctx.Err() != nil })
+	found, hasTimedOut := q.askUntil(ctx).FindSurplusUntil(losses, q.history.FindHourlyPeaks(q.addedCores), func() bool { return ctx.Err() != nil })
 	if hasTimedOut {
 		return unknown
 	}
-	return newSurplus(found, asleep)
+	out := newSurplus(found, asleep)
+	if out != nil && out.HostHours > 0 && (len(q.withoutHistory) > len(asleep) || q.isMostlyYoung()) {
+		return &api.Surplus{Always: []string{}, Daily: []string{}, Asleep: asleep, Needed: out.Needed, LacksHistory: true, Unconfirmed: out.Always}
+	}
+	return out
+}
+
+// isMostlyYoung reports whether half of the guests or more have less than a week of history.
+func (q *capacityQuery) isMostlyYoung() bool {
+	all, young := 0, 0
+	for _, report := range q.reports.Received {
+		for i := range report.VMs {
+			all++
+			if report.VMs[i].Days < 7 {
+				young++
+			}
+		}
+	}
+	return 2*young >= all
+}
+
+// listPeaks returns none for a single host, which has no N+1 at any load.
+func (q *capacityQuery) listPeaks() []api.StoredPeak {
+	left := q.cluster.SumAfterFailure()
+	if left.Cores == 0 {
+		return nil
+	}
+	left.Cores -= q.addedCores
+	return q.history.ListPeaks(left)
 }

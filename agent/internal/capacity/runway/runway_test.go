@@ -22,14 +22,14 @@ func TestThinMetadataEndsTheRunway(t *testing.T) {
 	}
 }
 
-func TestYearIsOnlyPromisedIfAllResourcesLast(t *testing.T) {
+func TestHorizonIsOnlyPromisedIfAllResourcesLast(t *testing.T) {
 	for want, r := range map[string]api.Runway{
 		"memory could run out as early as 2027-01-01": {State: api.RunwayBeyondYear,
 			Trends: []api.RunwayTrend{{Resource: api.ResourceCPU}, {Resource: api.ResourceMemory, EarliestAt: now}}},
 		"No number of hosts": {State: api.RunwayEnds,
 			Trends: []api.RunwayTrend{{Resource: api.ResourceCPU, State: api.RunwayEnds}, {Resource: api.ResourceStorage, State: api.RunwayEnds}}},
 	} {
-		if got := strings.Join(r.Explain(), " "); !strings.Contains(got, want) || strings.Contains(got, "To last a year") {
+		if got := strings.Join(r.Explain(), " "); !strings.Contains(got, want) || strings.Contains(got, "To last") {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -45,7 +45,8 @@ func computeWithin(looks int) *api.Runway {
 	}
 	in.Cluster.Cluster = room.NewCluster(in.Reports, 0, planner.DefaultPolicy(), now)
 	for day := range 20 {
-		in.Cores, in.AllocatedMiB = append(in.Cores, 3), append(in.AllocatedMiB, float64(1024*(101+day)))
+		in.History.Cores = append(in.History.Cores, 3)
+		in.History.AllocatedMiB = append(in.History.AllocatedMiB, float64(1024*(82+2*day)))
 	}
 	return Compute(in)
 }
@@ -58,7 +59,7 @@ func TestTimeLimitNeverChangesADate(t *testing.T) {
 		text := strings.Join(got.Explain(), " ")
 		want := map[api.RunwayPart]string{
 			api.RunwayPartDates:     "Runway unknown: the computation has reached its time limit.",
-			api.RunwayPartExtension: whole.Summary() + " How many more hosts would last a year is unknown",
+			api.RunwayPartExtension: whole.Summary() + " How many more hosts would last 80 days is unknown",
 			"":                      strings.Join(whole.Explain(), " "),
 		}[got.TimedOut]
 		if !strings.HasPrefix(text, want) {
@@ -67,5 +68,17 @@ func TestTimeLimitNeverChangesADate(t *testing.T) {
 	}
 	if len(seen) != 3 {
 		t.Errorf("the parts that have timed out are %v", seen)
+	}
+}
+
+func TestPoolThatIsFullOrAboutToBeEndsTheRunway(t *testing.T) {
+	for want, space := range map[string]api.StorageSpace{
+		"Runway: none, because storage pool nas is full.": {CapacityBytes: 1 << 40, UsedBytes: 1 << 40, IsFull: true},
+		"storage pool nas is full within 3 hours.":        {IsSurge: true, GrowthBytesPerDay: new(int64(1 << 42)), FullInS: 10000},
+	} {
+		r := Compute(Input{Now: now, Storage: []api.StoragePool{{Name: "nas", Data: space}}, IsLate: func() bool { return false }})
+		if got := strings.Join(r.Explain(), " "); !strings.Contains(got, want) || strings.Contains(got, "o last") {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

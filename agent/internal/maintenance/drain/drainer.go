@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hosts"
@@ -45,6 +46,8 @@ type Options struct {
 	Evacuator driver.Evacuator
 	// RequestRound lets the planner continue a drain now.
 	RequestRound func()
+	// ListPeaks compares the peaks of the stored history with some hosts; nil: there is no history.
+	ListPeaks func(context.Context, room.Remainder) []api.StoredPeak
 }
 
 // Drainer is safe for concurrent use.

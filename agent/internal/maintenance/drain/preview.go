@@ -67,7 +67,22 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		drainRequest.Force = true
 		out.MoreWithForce = max(0, staying-s.packReports(ctx, plan.Reports, drainRequest, plan.offline, request).CountStaying())
 	}
+	out.Peaks = s.listPeaks(ctx, plan)
 	return out, nil
+}
+
+// listPeaks compares the stored peaks with the hosts that take VMs during the drain.
+func (s *Drainer) listPeaks(ctx context.Context, plan *madePlan) []api.StoredPeak {
+	if s.opts.ListPeaks == nil || len(plan.Received) < 2 {
+		return nil
+	}
+	away := []planner.HostID{s.opts.ID}
+	for _, report := range plan.Received {
+		if slices.Contains(plan.During, report.Name) {
+			away = append(away, report.ID)
+		}
+	}
+	return s.opts.ListPeaks(ctx, s.opts.Surveyor.NewCluster(&plan.Reports).SumWithout(away...))
 }
 
 // warnOfLaterDrains says if a drain without an end takes the room of one that is planned for later.

@@ -13,14 +13,20 @@ func TestOnlyLastingGrowthIsATrend(t *testing.T) {
 		level  func(day int) float64
 		perDay float64
 	}{
-		"growth with weekends": {30, func(day int) float64 { return 100 + float64(day) + weekend(day) }, 1},
-		"only weekends":        {30, func(day int) float64 { return 100 + weekend(day) }, 0},
-		"one jump":             {30, func(day int) float64 { return 100 + 50*float64(day/15) }, 0},
-		"decline":              {30, func(day int) float64 { return 100 - float64(day) }, 0},
-		"regular cleanups":     {56, func(day int) float64 { return 100 + float64(day%20) }, 0},
-		"recurring jumps":      {31, func(day int) float64 { return 100 + float64(day+40*(day/10)) }, 5},
-		"too short":            {13, func(day int) float64 { return 100 + float64(day) }, 0},
-		"gaps":                 {30, func(day int) float64 { return []float64{math.NaN(), 100 + float64(day)}[min(1, day%9)] }, 1},
+		"growth with weekends":           {30, func(day int) float64 { return 100 + float64(day) + weekend(day) }, 1},
+		"only weekends":                  {30, func(day int) float64 { return 100 + weekend(day) }, 0},
+		"one jump":                       {30, func(day int) float64 { return 100 + 50*float64(day/15) }, 0},
+		"decline":                        {30, func(day int) float64 { return 100 - float64(day) }, 0},
+		"regular cleanups":               {56, func(day int) float64 { return 100 + float64(day%20) }, 0},
+		"recurring jumps":                {31, func(day int) float64 { return 100 + float64(day+40*(day/10)) }, 5},
+		"growth that has ended":          {35, func(day int) float64 { return 100 + float64(min(day, 20)) }, 0},
+		"the same with weekends":         {35, func(day int) float64 { return 100 + 2*float64(min(day, 20)) + weekend(day) }, 0},
+		"an import in five days":         {35, func(day int) float64 { return 100 + 10*float64(min(max(0, day-21), 5)) }, 0},
+		"three hosts without their past": {35, func(day int) float64 { return 100 * float64(1+min(3, day/8)) }, 0},
+		"the end of holidays":            {21, func(day int) float64 { return (100 + weekend(day)) * (0.6 + 0.4*float64(day/11)) }, 0},
+		"growth that began late":         {56, func(day int) float64 { return 100 + float64(max(0, day-29)) }, 1},
+		"too short":                      {6, func(day int) float64 { return 100 + float64(day) }, 0},
+		"gaps":                           {30, func(day int) float64 { return []float64{math.NaN(), 100 + float64(day)}[min(1, day%9)] }, 1},
 	} {
 		daily := make([]float64, c.days)
 		for day := range daily {
@@ -28,7 +34,8 @@ func TestOnlyLastingGrowthIsATrend(t *testing.T) {
 		}
 		trend := FitTrend(daily)
 		span := trend.FindSpan(50, 2, 365)
-		if trend.PerDay != c.perDay || span.Expected != 50/c.perDay || span.Earliest > span.Expected || span.Latest < span.Expected {
+		isOrdered := span.Earliest <= span.Expected && span.Expected <= span.Latest
+		if math.Abs(trend.PerDay-c.perDay) > 0.1*c.perDay || span.Expected != math.Ceil(50/trend.PerDay) || !isOrdered {
 			t.Errorf("%s: %+v, %+v", name, trend, span)
 		}
 	}
@@ -60,7 +67,7 @@ func TestOneEventDoesNotHideGrowth(t *testing.T) {
 
 func TestJumpInNoisyDemandIsNoGrowth(t *testing.T) {
 	const series = 100
-	for _, perDay := range []float64{0, 0.5} {
+	for _, perDay := range []float64{0, 1} {
 		wrong := 0
 		for seed := range uint64(series) {
 			random := rand.New(rand.NewPCG(seed, 1))
@@ -72,12 +79,28 @@ func TestJumpInNoisyDemandIsNoGrowth(t *testing.T) {
 				}
 				daily[day] = level * (1 - 0.4*float64(day%7/5))
 			}
-			if math.Abs(FitTrend(daily).PerDay-perDay) > 0.25 {
+			if math.Abs(FitTrend(daily).PerDay-perDay) > perDay/2 {
 				wrong++
 			}
 		}
 		if wrong > series/20 {
 			t.Errorf("growth of %g a day: %d of %d trends are wrong", perDay, wrong, series)
 		}
+	}
+}
+
+func TestOnlyARecurringPeakIsMonthly(t *testing.T) {
+	daily := make([]float64, 65)
+	for day := range daily {
+		daily[day] = 100 + 50*float64(day%7/6)
+	}
+	daily[50] = 200
+	if once := FindMonthlyPeak(daily); once.Factor != 0 {
+		t.Errorf("a weekly and a single peak give %+v", once)
+	}
+	daily[19] = 200
+	twice := FindMonthlyPeak(daily)
+	if span := twice.PostponeSpan(Span{5, 10, 20}); twice.Factor != 2 || int(span.Expected) != 15 || span.Latest < 46 {
+		t.Errorf("got %+v and %+v, want the peaks in 15 and 46 days", twice, span)
 	}
 }

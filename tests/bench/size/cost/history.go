@@ -13,8 +13,8 @@ import (
 const (
 	day = 24 * time.Hour
 	// A growing host has gained dailyGrowth of its present load on each of growingDays.
-	growingDays = 30
-	dailyGrowth = 0.002
+	growingDays = 56
+	dailyGrowth = 0.003
 	// longestRead is more than the week that the planner reads, and less than what a far forecaster learns from.
 	longestRead = 8 * day
 )
@@ -32,6 +32,9 @@ func (g generatedHistory) Range(key history.Key, from, to time.Time, step time.D
 	i := slices.IndexFunc(g.vms, func(vm sites.VMSpec) bool { return vm.Name == key.VM })
 	if i < 0 {
 		return g.Recorder.Range(key, from, to, step)
+	}
+	if step >= time.Hour { // nothing was imported before the host began to measure
+		return nil, nil
 	}
 	if to.Sub(from) > longestRead {
 		<-g.ended
