@@ -34,6 +34,7 @@ type figures struct {
 	repairFigures
 	verdictFigures
 	runwayFigures
+	eventFigures
 }
 
 var (
@@ -46,6 +47,7 @@ var (
 	advised    = flag.Int("advised", 24, "`number` of sites for the part advice")
 	fragmented = flag.Int("fragmented", 60, "`number` of sites for the part repair")
 	growing    = flag.Int("growing", 50, "`number` of sites for the part runway")
+	eventful   = flag.Int("eventful", 100, "`number` of sites for the part events")
 	traceDir   = flag.String("traces", "", "`directory` of the unpacked traces, for the runway on recorded demand")
 	rolled     = flag.Int("rolled", 66, "`number` of sites for the part rolling")
 	pools      = flag.Int("pools", 192, "`number` of storage pools for the part pools")
@@ -60,7 +62,7 @@ func runBenchmark() {
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. " +
 			"The agents store their history. Demand is synthetic: all VMs have noise, and every third one has bursts of twice its usual demand.",
 		// The longest comes last.
-		Parts: []string{"plan", "idle", "pools", "repair", "runway", "verdicts", "rolling", "incidents", "sleep", "spread", "advice", "maintenance"},
+		Parts: []string{"plan", "idle", "pools", "repair", "runway", "events", "verdicts", "rolling", "incidents", "sleep", "spread", "advice", "maintenance"},
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			var harm harmCounter
 			run.MeasurePart(ctx, "plan", func() (err error) {
@@ -81,6 +83,10 @@ func runBenchmark() {
 			})
 			run.MeasurePart(ctx, "runway", func() (err error) {
 				f.runwayFigures, err = measureRunway(ctx, run.Page, *first, *growing, *traceDir)
+				return err
+			})
+			run.MeasurePart(ctx, "events", func() (err error) {
+				f.eventFigures, err = measureEvents(ctx, run.Page, *first, *eventful)
 				return err
 			})
 			run.MeasurePart(ctx, "verdicts", func() (err error) {

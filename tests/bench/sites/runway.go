@@ -25,29 +25,39 @@ type runwayFigures struct {
 	RecordedFalseDates *int     `json:"runway_recorded_false_dates"`
 }
 
-// runwayAnswer has the first date of a runway in days from now. One beyond a year counts as a year.
+// runwayAnswer has the first date of a runway in days from now. One beyond the horizon counts as the horizon.
 type runwayAnswer struct {
-	state                      api.RunwayState
-	earliest, expected, latest float64
+	state                               api.RunwayState
+	earliest, expected, latest, horizon float64
+}
+
+func newRunwayAnswer(r *api.Runway) runwayAnswer {
+	a := runwayAnswer{state: r.State, horizon: float64(r.HorizonDays)}
+	countDays := func(at time.Time) float64 {
+		if at.IsZero() {
+			return a.horizon
+		}
+		return math.Floor(time.Until(at).Hours() / 24)
+	}
+	if r.State == api.RunwayEnds {
+		first := r.Trends[0]
+		a.earliest, a.expected, a.latest = countDays(first.EarliestAt), countDays(first.EndsAt), countDays(first.LatestAt)
+		return a
+	}
+	a.earliest = a.horizon
+	for _, trend := range r.Trends {
+		a.earliest = min(a.earliest, countDays(trend.EarliestAt))
+	}
+	return a
 }
 
 func askRunways(ctx context.Context, all []sites.Growing) ([]runwayAnswer, error) {
-	countDays := func(at time.Time) float64 {
-		if at.IsZero() {
-			return api.RunwayDays
-		}
-		return math.Round(time.Until(at).Hours() / 24)
-	}
 	answers := make([]runwayAnswer, len(all))
 	err := playEach(ctx, len(all), func(t *testing.T, i int) {
 		sites.Run(t, "advise", func(s *sites.Site) {
 			s.StartGrowing(all[i])
 			r := sites.Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil).Runway
-			answers[i].state = r.State
-			if r.State == api.RunwayEnds {
-				first := r.Trends[0]
-				answers[i] = runwayAnswer{r.State, countDays(first.EarliestAt), countDays(first.EndsAt), countDays(first.LatestAt)}
-			}
+			answers[i] = newRunwayAnswer(r)
 			fmt.Fprintf(os.Stderr, "site %d loses N+1 in %d days: %v\n", i, max(0, all[i].EndDay-all[i].HistoryDays), answers[i])
 		})
 	})
@@ -57,7 +67,9 @@ func askRunways(ctx context.Context, all []sites.Growing) ([]runwayAnswer, error
 const runwayMethod = "%d sites of 3 or 4 hosts have 30 days of synthetic history, with a daily and a weekly cycle and correlated noise. " +
 	"On half of them VMs are added at random, and on the others the demand of all VMs rises. " +
 	"That goes on at the same rate, and N+1 is lost after 10 to 300 days, " +
-	"by a packing that shares no code with the agents. An answer without a date counts as a miss. Storage pools are judged in their own part."
+	"by a packing that shares no code with the agents. An answer without a date counts as a miss, " +
+	"unless it has found the growth and the true date lies beyond its horizon, or after the earliest date that it names. " +
+	"Widths end at the horizon. Storage pools are judged in their own part."
 
 func measureRunway(ctx context.Context, page *report.Page, first uint64, count int, traceDir string) (f runwayFigures, err error) {
 	var all []sites.Growing
@@ -69,26 +81,30 @@ func measureRunway(ctx context.Context, page *report.Page, first uint64, count i
 		return f, err
 	}
 	var widths, relativeWidths, misses []float64
-	covered, falseDates := 0, 0
+	covered, beyond, falseDates := 0, 0, 0
 	for i, a := range answers {
 		truth := float64(all[i].EndDay - all[i].HistoryDays)
 		switch {
+		case truth >= a.earliest && (a.state == api.RunwayBeyondHorizon || a.state == api.RunwayBeyondYear):
+			beyond++
+			continue
 		case a.state != api.RunwayEnds:
 			continue
 		case i >= count:
 			falseDates++
 			continue
-		case a.earliest <= truth && truth <= a.latest:
+		case a.earliest <= truth && min(truth, a.horizon) <= a.latest:
 			covered++
 		}
 		widths = append(widths, a.latest-a.earliest)
 		relativeWidths = append(relativeWidths, 100*(a.latest-a.earliest)/truth)
 		misses = append(misses, 100*math.Abs(a.expected/truth-1))
 	}
-	f.CoveredPercent, f.RangeDays = new(100*float64(covered)/float64(count)), new(percentile(widths, 50))
+	f.CoveredPercent, f.RangeDays = new(100*float64(covered+beyond)/float64(count)), new(percentile(widths, 50))
 	text := fmt.Sprintf("%d sites got a date, and on %d the true one lies in its range. The median range is %.0f days wide, or %.0f %% of the true runway, "+
-		"and the median date is off by %.0f %%. Of %d further sites without growth, %d got a date.\n",
-		len(widths), covered, *f.RangeDays, percentile(relativeWidths, 50), percentile(misses, 50), count/5, falseDates)
+		"and the median date is off by %.0f %%. For %d more the expected date lay beyond the horizon, and the true one in its range. "+
+		"Of %d further sites without growth, %d got a date.\n",
+		len(widths), covered, *f.RangeDays, percentile(relativeWidths, 50), percentile(misses, 50), beyond, count/5, falseDates)
 	if traceDir != "" {
 		var recorded string
 		recorded, err = f.measureRecorded(ctx, traceDir)
