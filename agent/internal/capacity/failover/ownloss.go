@@ -40,6 +40,17 @@ type ownLoss struct {
 	layout Layout
 	// shortZones are only known to the live host with the lowest ID.
 	shortZones []string
+	// isLasting is true if this survey and the one before have found a shortage.
+	isLasting bool
+}
+
+// keepLastingShortage lets a lasting shortage end only with the second survey without it, unless VMs or hosts have changed.
+// Near the limit, one may catch a passing dip of demand.
+func (l *ownLoss) keepLastingShortage(last *ownLoss) {
+	l.isLasting = l.Short > 0 && last.Short > 0
+	if l.Short == 0 && last.isLasting && l.layout == last.layout {
+		l.Short = last.Short
+	}
 }
 
 // CountUnprotected returns the result of the last survey. A shortage is unknown again once a host has joined or returned.
@@ -73,6 +84,9 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 		return
 	}
 	next.Unprotected = count
+	if last := s.ownLoss.Load(); last != nil && len(peers) <= smallCluster {
+		next.keepLastingShortage(last)
+	}
 	next.shortZones = s.simulateZoneLosses(ctx, peers)
 	s.ownLoss.Store(&next)
 }
