@@ -2,7 +2,7 @@
 // What the agents would know of the demand is computed once, and serves every run. Begin at [Learn] and [Play].
 //
 // The planners see the true demand of an overloaded host, and get means of ten seconds for the near forecast. Gossip is
-// instant, no copy fails, and N+1 is not checked.
+// instant, and no copy fails.
 package harness
 
 import (

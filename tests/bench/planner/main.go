@@ -1,5 +1,5 @@
 // Command planner measures the planner: the contention that it leaves on sites with recorded demand, compared with
-// other balancers and with an earlier release, and its cost. It also compares the simulator with the output of CloudSim.
+// other balancers and with an earlier planner, and its cost. It also compares the simulator with the output of CloudSim.
 // With -only traces it plays large clusters in steps of five minutes, and with -only hbal it compares with Ganeti's balancer.
 //
 // `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces. With -doc the command writes

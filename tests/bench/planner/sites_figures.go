@@ -11,7 +11,7 @@ import (
 	"headroom/tests/bench/workload"
 )
 
-// siteFigures are geometric means over sites. The reference is the planner of release 120bf4de.
+// siteFigures are geometric means over sites. The reference is the planner of commit 2d461234.
 type siteFigures struct {
 	RecurringBaseline   *float64 `json:"recurring_baseline_ratio"`
 	RecurringMigrations *float64 `json:"recurring_moves_per_vm_day"`

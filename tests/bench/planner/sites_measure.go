@@ -14,7 +14,7 @@ import (
 	"headroom/tests/bench/workload"
 )
 
-// referenceJSON has the plannerRuns of release 120bf4de, one site to a line. The flag -record has written it.
+// referenceJSON has the plannerRuns of commit 2d461234, one site to a line. The flag -record has written it.
 //
 //go:embed reference.jsonl
 var referenceJSON string
