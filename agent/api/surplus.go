@@ -77,8 +77,13 @@ func (c Capacity) ExplainSurplus(idleWatts float64) []string {
 		return nil
 	}
 	sentences := c.Surplus.Explain(idleWatts)
-	if c.Surplus.HostHours > 0 && c.Runway != nil && c.Runway.needsHosts() {
-		sentences[0] = strings.TrimSuffix(sentences[0], ".") + ", but only for now: growth will need all hosts before the runway ends."
+	isGrowing := func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.PerDay > 0 }
+	switch first := strings.TrimSuffix(sentences[0], "."); {
+	case c.Surplus.HostHours == 0 || c.Runway == nil:
+	case c.Runway.needsHosts():
+		sentences[0] = first + ", but only for now: growth will need all hosts before the runway ends."
+	case slices.ContainsFunc(c.Runway.Trends, isGrowing):
+		sentences[0] = first + ", but the load grows: check the runway in a what-if before you retire a host."
 	}
 	var peaks []string
 	for _, p := range c.Peaks {
