@@ -247,8 +247,6 @@ func (a *Agent) Run(stop context.Context) error {
 			}
 		})
 	}
-	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.Guests,
-		Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
 	dirtyRates := vms.DirtyRateMeter{Measure: a.driver.DirtyRate, List: a.listVMs, Logger: a.log, Results: a.dirtyRates,
 		Migrating: func() []string { return a.driver.Snapshot().MovingVMs() }}
 	run("history", func(ctx context.Context) error { a.opts.Store.Run(ctx); return nil })
@@ -257,7 +255,7 @@ func (a *Agent) Run(stop context.Context) error {
 	}
 	run("driver", a.driver.Run)
 	run("inventory", a.takeInventories)
-	run("event handlers", func(ctx context.Context) error { return handlers.Run(ctx, a.events) })
+	run("event handlers", a.runEventHandlers)
 	run("dirty rates", dirtyRates.Run)
 	run("far forecasts", a.far.Run)
 	run("history backfill", a.newBackfill().Run)
@@ -301,6 +299,12 @@ func (a *Agent) Run(stop context.Context) error {
 		err = errors.Join(cause, err)
 	}
 	return err
+}
+
+func (a *Agent) runEventHandlers(ctx context.Context) error {
+	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.Guests,
+		Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
+	return handlers.Run(ctx, a.events)
 }
 
 // stopPatience is how long a stop waits for the migrations that are under way. The
