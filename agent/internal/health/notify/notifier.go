@@ -5,6 +5,7 @@ package notify
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -150,8 +151,9 @@ func (n *Notifier) Run(ctx context.Context) error {
 
 func (n *Notifier) deliverQueue(ctx context.Context) {
 	var delay time.Duration
+	rejected := rejectedProblems{}
 	for len(n.queue.Load()) > 0 && ctx.Err() == nil {
-		if err := n.deliverOldest(ctx); err != nil {
+		if err := n.deliverNext(ctx, rejected); err != nil {
 			delay = min(max(2*delay, minRetryDelay), maxRetryDelay)
 			n.opts.Logger.Warn("notification not delivered", "err", err, "retry_in", delay)
 		} else {
@@ -165,15 +167,41 @@ func (n *Notifier) deliverQueue(ctx context.Context) {
 	}
 }
 
-func (n *Notifier) deliverOldest(ctx context.Context) error {
+// problemID is the same for the beginning and the end of a problem.
+type problemID struct{ code, host, subject string }
+
+func identifyProblem(m target.Message) problemID { return problemID{m.Code, m.Host, m.Subject} }
+
+// rejectedProblems have a message that the server has refused. They wait until all others have had their turn.
+type rejectedProblems map[problemID]bool
+
+// chooseNext returns the oldest message of another problem. If there is none, it starts over.
+func (r rejectedProblems) chooseNext(queue map[queueKey]target.Message) queueKey {
+	keys := slices.Sorted(maps.Keys(queue))
+	for _, key := range keys {
+		if !r[identifyProblem(queue[key])] {
+			return key
+		}
+	}
+	clear(r)
+	return keys[0]
+}
+
+func (n *Notifier) deliverNext(ctx context.Context, rejected rejectedProblems) error {
 	queue := n.queue.Load()
-	key := slices.Min(slices.Collect(maps.Keys(queue)))
+	key := rejected.chooseNext(queue)
 	path := n.opts.Settings().NotifyURLFile
 	if path == "" || time.Since(queue[key].At) > maxAge {
 		n.editQueue(func(all map[queueKey]target.Message) { n.dropMessage(all, key) })
 		return nil
 	}
-	if _, err := n.sendMessage(ctx, path, queue[key]); err != nil {
+	_, err := n.sendMessage(ctx, path, queue[key])
+	if _, isRejected := errors.AsType[*target.RejectedError](err); isRejected {
+		rejected[identifyProblem(queue[key])] = true
+	}
+	if _, isPartial := errors.AsType[*target.PartialError](err); isPartial {
+		n.opts.Logger.Warn("notification not delivered to all recipients", "code", queue[key].Code, "err", err)
+	} else if err != nil {
 		return err
 	}
 	n.editQueue(func(all map[queueKey]target.Message) { delete(all, key) })

@@ -74,7 +74,13 @@ func (h *testHost) Send(_ context.Context, m target.Message) error {
 	if h.isDown.Load() {
 		return errors.New("refused")
 	}
+	if m.Code == "filtered" && m.State == target.Firing {
+		return &target.RejectedError{Cause: errors.New("spam")}
+	}
 	h.received <- strings.TrimSpace(string(m.State) + " " + m.Code)
+	if m.Code == "partial" {
+		return &target.PartialError{Reached: 1, Recipients: 2, Cause: errors.New("user unknown")}
+	}
 	return nil
 }
 
@@ -177,5 +183,25 @@ func TestEveryHostSendsATest(t *testing.T) {
 			asking.TestAllHosts(t.Context())
 		}
 		working.expect(time.Minute, "", slices.Repeat([]string{"test"}, testBurst)...)
+	})
+}
+
+func TestPartialDeliveryIsReportedButNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startHost(t, new(meshtest.Network), "hv1", configured)
+		h.Enqueue(api.HealthProblem{Code: "partial", Severity: api.SeverityWarning}, false)
+		h.expect(time.Hour, "only 1 of 2 recipients", "firing partial")
+	})
+}
+
+func TestRejectedMessageDelaysOnlyItsOwnProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := startHost(t, new(meshtest.Network), "hv1", configured)
+		filtered := api.HealthProblem{Code: "filtered", Severity: api.SeverityWarning}
+		h.Enqueue(filtered, false)
+		h.Enqueue(filtered, true)
+		h.expect(time.Hour, "(2 queued, 0 dropped): spam")
+		h.Enqueue(newProblem(api.SeverityCritical), false)
+		h.expect(maxRetryDelay+time.Minute, "(2 queued, 0 dropped): spam", "firing critical")
 	})
 }

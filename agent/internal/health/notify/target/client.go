@@ -38,6 +38,9 @@ func (c *attemptClient) Do(request *http.Request) (*http.Response, error) {
 	if code := response.StatusCode; code/100 != 2 {
 		response.Body.Close() // it may quote the request
 		c.failure = fmt.Errorf("%s answers %d %s%s", request.URL.Hostname(), code, http.StatusText(code), adviseOnStatus(code))
+		if code/100 == 4 && code != http.StatusTooManyRequests {
+			c.failure = &RejectedError{Cause: c.failure}
+		}
 		return nil, c.failure
 	}
 	response.Body = http.MaxBytesReader(nil, response.Body, maxResponse)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"strings"
@@ -46,7 +47,7 @@ func parseMail(address *url.URL) (Target, error) {
 			return nil, errMailForm
 		}
 	}
-	if _, err := t.compose(Message{}); err != nil || len(t.to) == 0 {
+	if _, err := t.compose(Message{}, t.to); err != nil || len(t.to) == 0 {
 		return nil, errMailForm
 	}
 	if t.login != nil && t.startTLS == mail.NoTLS {
@@ -61,19 +62,33 @@ func parseMail(address *url.URL) (Target, error) {
 
 func (t *mailTarget) Service() string { return "mail" }
 
-func (t *mailTarget) compose(m Message) (*mail.Msg, error) {
+func (t *mailTarget) compose(m Message, to []string) (*mail.Msg, error) {
 	msg := mail.NewMsg()
 	msg.SetUserAgent("headroom")
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
 	msg.Subject(m.renderTitle())
 	msg.SetBodyString(mail.TypeTextPlain, m.renderBody(quoteNothing)+"\n")
-	return msg, errors.Join(msg.From(t.from), msg.To(t.to...))
+	return msg, errors.Join(msg.From(t.from), msg.To(to...))
 }
 
 func (t *mailTarget) Send(ctx context.Context, m Message) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	msg, err := t.compose(m)
+	err := t.sendTo(ctx, m, t.to...)
+	if _, isRejected := errors.AsType[*RejectedError](err); !isRejected || len(t.to) == 1 {
+		return err
+	}
+	return sendToEach(t.to, func(address string) error {
+		if err := t.sendTo(ctx, m, address); err != nil {
+			return fmt.Errorf("%s: %w", address, err)
+		}
+		return nil
+	})
+}
+
+// sendTo reaches all of the addresses or none.
+func (t *mailTarget) sendTo(ctx context.Context, m Message, to ...string) error {
+	msg, err := t.compose(m, to)
 	if err != nil {
 		return err
 	}
@@ -94,7 +109,17 @@ func (t *mailTarget) Send(ctx context.Context, m Message) error {
 	case ctx.Err() != nil:
 		return newTimeoutError(t.host)
 	}
-	return errors.New(redact.Text(err.Error(), "", password))
+	cause := errors.New(redact.Text(err.Error(), "", password))
+	if isRejection(err) {
+		return &RejectedError{Cause: cause}
+	}
+	return cause
+}
+
+// isRejection reports whether the server has refused a recipient or the content.
+func isRejection(err error) bool {
+	failure, ok := errors.AsType[*mail.SendError](err)
+	return ok && failure.ErrorCode() != 0 && (failure.Reason == mail.ErrSMTPRcptTo || failure.Reason == mail.ErrSMTPDataClose)
 }
 
 // dial returns a connection that is closed when ctx ends.

@@ -104,3 +104,14 @@ func TestHungMailServerEndsTheAttempt(t *testing.T) {
 	defer cancel()
 	expectError(t, "hung", sendMail(ctx, "smtp://"+listener.Addr().String(), nil), "")
 }
+
+func TestRefusedAddressDoesNotCutOffTheOthers(t *testing.T) {
+	s := startMailServer(t)
+	for i, refused := range []string{"deleted@example.org", "unverified@example.org"} {
+		target := must(parse("smtp://127.0.0.1:" + s.plain + "?from=a@example.org&to=" + refused + ",ops@example.org"))
+		expectError(t, refused, target.Send(t.Context(), sample), "only 1 of 2 recipients were reached: "+refused)
+		if files := must(filepath.Glob(filepath.Join(s.maildir, "new", "*"))); len(files) != i+1 {
+			t.Errorf("%s: %d mails have arrived", refused, len(files))
+		}
+	}
+}

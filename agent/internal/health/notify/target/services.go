@@ -1,7 +1,9 @@
 package target
 
 import (
+	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -46,8 +48,16 @@ var services = map[string]service{
 		newSender: func() sender { return new(ntfy.Service) }, quote: quoteNothing, markupOption: "markdown",
 		priorities: map[api.Severity]string{api.SeverityCritical: "high"}},
 	"gotify": {name: "Gotify", form: "gotify://HOST/TOKEN",
-		newSender: func() sender { return new(gotify.Service) }, quote: quoteNothing, markupOption: "extras",
+		newSender: func() sender { return new(gotifySender) }, quote: quoteNothing, markupOption: "extras",
 		priorities: map[api.Severity]string{api.SeverityInfo: "2", api.SeverityWarning: "5", api.SeverityCritical: "8"}},
+}
+
+// gotifySender avoids the double slash that Shoutrrr puts after a server's path prefix.
+type gotifySender struct{ gotify.Service }
+
+func (g *gotifySender) Send(text string, params *types.Params) error {
+	g.Config.Path = strings.TrimSuffix(g.Config.Path, "/")
+	return g.Service.Send(text, params)
 }
 
 // discordSender sends one embed for each message, and leaves retries to the caller.
@@ -61,14 +71,35 @@ func (d *discordSender) Send(text string, params *types.Params) error {
 
 func (*discordSender) Sleep(time.Duration) {}
 
-// translateURL returns Shoutrrr's form of a URL that Slack, Discord or Teams has issued. Others are unchanged.
+func (d *discordSender) SetHTTPClient(client types.HTTPClient) {
+	d.Service.SetHTTPClient(discordClient{client})
+}
+
+// discordClient asks for a confirmation. Without it, Discord also reports success for a message that it does not save.
+type discordClient struct{ types.HTTPClient }
+
+func (c discordClient) Do(request *http.Request) (*http.Response, error) {
+	query := request.URL.Query()
+	query.Set("wait", "true")
+	request.URL.RawQuery = query.Encode()
+	return c.HTTPClient.Do(request)
+}
+
+// discordWebhook matches a host and path, and captures the ID and the token.
+var discordWebhook = regexp.MustCompile(`^(?:canary\.|ptb\.)?discord(?:app)?\.com/api(?:/v\d+)?/webhooks/([^/]*)/?([^/]*)`)
+
+// translateURL returns Shoutrrr's form of a URL that Slack, Discord, ntfy.sh or Teams has issued. Others are unchanged.
 func translateURL(address *url.URL) *url.URL {
 	if token, ok := strings.CutPrefix(address.Path, "/services/"); ok && address.Host == "hooks.slack.com" {
 		return &url.URL{Scheme: "slack", User: url.UserPassword("hook", strings.ReplaceAll(token, "/", "-")), Host: "webhook"}
 	}
-	if hook, ok := strings.CutPrefix(address.Path, "/api/webhooks/"); ok && (address.Host == "discord.com" || address.Host == "discordapp.com") {
-		id, token, _ := strings.Cut(hook, "/")
-		return &url.URL{Scheme: "discord", User: url.User(token), Host: id, RawQuery: address.RawQuery}
+	if hook := discordWebhook.FindStringSubmatch(address.Host + address.Path); hook != nil {
+		query := address.Query()
+		query.Del("wait") // Shoutrrr refuses it, and discordClient sets it
+		return &url.URL{Scheme: "discord", User: url.User(hook[2]), Host: hook[1], RawQuery: query.Encode()}
+	}
+	if address.Scheme == "https" && address.Host == "ntfy.sh" && address.RawQuery == "" { // a query may be a template for the webhook's JSON
+		return &url.URL{Scheme: "ntfy", User: address.User, Host: address.Host, Path: address.Path}
 	}
 	if teams.ValidateWebhookURL(address.String()) == nil {
 		return &url.URL{Scheme: "teams", RawQuery: url.Values{"host": {address.String()}}.Encode()}

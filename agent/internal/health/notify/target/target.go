@@ -1,5 +1,5 @@
 // Package target sends one message to the mail server, chat or webhook that a URL names. Begin at [Read].
-// The URL is a secret: no error quotes more of it than the server's address.
+// The URL is a secret: no error quotes more of it than the server's address and a refused mailbox.
 package target
 
 import (
@@ -22,7 +22,7 @@ const Timeout = 20 * time.Second
 type Target interface {
 	// Service names the kind of the target.
 	Service() string
-	// Send makes one attempt.
+	// Send makes one attempt. Its error may be a [PartialError] or a [RejectedError].
 	Send(ctx context.Context, m Message) error
 }
 

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
+	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/telegram"
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
 )
 
@@ -69,13 +71,28 @@ func (t *serviceTarget) Send(ctx context.Context, m Message) error {
 	if err != nil {
 		return err
 	}
+	bot, isTelegram := s.(*telegram.Service)
+	if !isTelegram || len(bot.Config.Chats) < 2 {
+		return t.sendThrough(ctx, s, m)
+	}
+	chats := bot.Config.Chats
+	return sendToEach(chats, func(chat string) error {
+		bot.Config.Chats = []string{chat}
+		if err := t.sendThrough(ctx, bot, m); err != nil {
+			return fmt.Errorf("chat number %d: %w", slices.Index(chats, chat)+1, err)
+		}
+		return nil
+	})
+}
+
+func (t *serviceTarget) sendThrough(ctx context.Context, s sender, m Message) error {
 	params := types.Params{types.TitleKey: m.renderTitle()}
 	if priority := t.service.priorities[m.Severity]; priority != "" && m.State != Resolved && !t.hasOption("priority") {
 		params["priority"] = priority
 	}
 	client := &attemptClient{ctx: ctx, transport: t.transport}
 	s.SetHTTPClient(client)
-	err = s.Send(m.renderBody(t.service.quote), &params)
+	err := s.Send(m.renderBody(t.service.quote), &params)
 	switch {
 	case client.failure != nil:
 		return client.failure

@@ -3,6 +3,7 @@ package target
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -34,7 +35,7 @@ var webCases = map[string]struct{ url, reply, wantRequest, wantText string }{
 	"Teams": {"https://a.westus.logic.azure.com:443/workflows/1/invoke?sp=%2Frun&sig=s3cr3t", "",
 		"a.westus.logic.azure.com:443/workflows/1/invoke?sp=%2Frun&sig=s3cr3t", "VM \\`\\<!here\\> . Bcc: @all \\[ü\\](x) runs twice"},
 	"Discord": {"https://discord.com/api/webhooks/123/s3cr3t", "",
-		"discord.com/api/webhooks/123/s3cr3t", "`VM '<!here> . Bcc: @all [ü](x) runs twice`"},
+		"discord.com/api/webhooks/123/s3cr3t?wait=true", "`VM '<!here> . Bcc: @all [ü](x) runs twice`"},
 	"Telegram": {"telegram://123:s3cr3t@telegram?chats=-100", `{"ok":true}`,
 		"api.telegram.org/bot123:s3cr3t/sendMessage", "VM `&lt;!here&gt; . Bcc"},
 	"ntfy":    {"ntfy://push.example.org/s3cr3t", "{}", "push.example.org/s3cr3t", samplePlain},
@@ -155,4 +156,52 @@ func TestFileMustBePrivate(t *testing.T) {
 	}
 	_, err = Read(path)
 	expectError(t, "public", err, "chmod")
+}
+
+func TestURLsWorkAsServicesIssueThem(t *testing.T) {
+	const workflow = "default1.2f.environment.api.powerplatform.com:443/powerautomate/automations/direct/workflows/1/triggers/manual/paths/invoke" +
+		"?api-version=1&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=a_b-c"
+	longToken := "gtfya." + strings.Repeat("x", 43)
+	for url, want := range map[string]string{
+		"https://" + workflow: workflow,
+		"gotify://h:8070/sub/" + longToken + "?disabletls=yes":       "h:8070/sub/message?token=" + longToken,
+		"ntfy://:tk_1@h/alerts":                                      "Basic OnRrXzE=",
+		"https://ntfy.sh/alerts":                                     "Title:[" + sampleTitle,
+		"telegram://1:a@telegram?chats=-100:7":                       "message_thread_id:7",
+		"https://discord.com/api/v10/webhooks/1/a":                   "discord.com/api/webhooks/1/a?wait=true",
+		"https://canary.discord.com/api/webhooks/1/a":                "discord.com/api/webhooks/1/a?wait=true",
+		"https://discord.com/api/webhooks/1/a?wait=true&thread_id=2": "discord.com/api/webhooks/1/a?thread_id=2&wait=true",
+	} {
+		t.Run(url, func(t *testing.T) {
+			var request string
+			err := sendToMock(t.Context(), t, url, func(w http.ResponseWriter, r *http.Request) {
+				request = describeRequest(r)
+				fmt.Fprint(w, `{"ok":true}`)
+			})
+			if err != nil || !strings.Contains(request, want) {
+				t.Errorf("got %v after %s", err, request)
+			}
+		})
+	}
+}
+
+func TestDeletedChatDoesNotCutOffTheOthers(t *testing.T) {
+	reached := 0
+	handler := func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(describeRequest(r), "chat_id:2") {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		reached++
+		fmt.Fprint(w, `{"ok":true}`)
+	}
+	err := sendToMock(t.Context(), t, "telegram://1:s3cr3t@telegram?chats=1,2,3", handler)
+	expectError(t, "three chats", err, "only 2 of 3 recipients were reached: chat number 2: api.telegram.org answers 403")
+	if reached != 2 {
+		t.Errorf("%d messages have arrived", reached)
+	}
+	err = sendToMock(t.Context(), t, "telegram://1:s3cr3t@telegram?chats=2", handler)
+	if _, isRejected := errors.AsType[*RejectedError](err); !isRejected {
+		t.Errorf("got %#v for one chat", err)
+	}
 }
