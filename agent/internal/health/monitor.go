@@ -180,7 +180,7 @@ func (m *Monitor) Health() api.Health {
 	// This host knows its own problems best, and its alarms may have been acknowledged since the check.
 	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm })
 	others := slices.DeleteFunc(slices.Clone(last.OfHosts), func(p Problem) bool { return p.HostID == m.opts.ID })
-	problems := slices.Concat(local, damage, m.listAlarms(), last.reconciled, others)
+	problems := dropSuperseded(slices.Concat(local, damage, m.listAlarms(), last.reconciled, others))
 	out := api.Health{CheckedAt: last.At, Problems: renderAll(problems), Silences: m.listSilences()}
 	out.Unchecked = m.reconcileUnchecked(last.Unchecked) // a host may have failed since the check
 	reportedByOthers := others

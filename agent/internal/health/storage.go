@@ -1,6 +1,8 @@
 package health
 
 import (
+	"slices"
+
 	"headroom/agent/api"
 	"headroom/agent/internal/storagespace"
 	"headroom/internal/storagetext"
@@ -47,4 +49,23 @@ func chooseSpaceCode(space *api.StorageSpace, warning Code) Code {
 		return StorageFilling
 	}
 	return warning
+}
+
+// worseStages replace a code as a pool fills.
+var worseStages = map[Code][]Code{
+	SpaceLow:       {StorageFilling, StorageFull},
+	SharedSpaceLow: {StorageFilling, StorageFull},
+	StorageFilling: {StorageFull},
+}
+
+// isSupersededBy reports whether the problem is no longer found because it has turned into one of some others.
+// It is then not listed, but does not end either: that would announce a full pool as resolved.
+func (p Problem) isSupersededBy(others []Problem) bool {
+	return !p.ClearSince.IsZero() && slices.ContainsFunc(others, func(other Problem) bool {
+		return other.HostID == p.HostID && other.Subject == p.Subject && slices.Contains(worseStages[p.Code], other.Code)
+	})
+}
+
+func dropSuperseded(problems []Problem) []Problem {
+	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return p.isSupersededBy(problems) })
 }

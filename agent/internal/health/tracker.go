@@ -52,8 +52,14 @@ func (t tracker) applyFindings(findings []Problem) (ended []Problem) {
 		}
 		t[p.trackingKey()].noteFinding(p)
 	}
+	var lasting []Problem
+	for _, known := range t {
+		if known.hasBegun && !known.isDueToEnd() {
+			lasting = append(lasting, known.Problem)
+		}
+	}
 	for key, known := range t {
-		if known.absent > 0 && known.noteAbsence() {
+		if known.absent > 0 && known.noteAbsence(lasting) {
 			ended = append(ended, known.Problem)
 		}
 		if known.canBeForgotten() {
@@ -87,17 +93,21 @@ func (p *trackedProblem) noteFinding(finding Problem) {
 }
 
 // noteAbsence reports whether the problem ends with this check.
-func (p *trackedProblem) noteAbsence() bool {
+func (p *trackedProblem) noteAbsence(lasting []Problem) bool {
 	kind := p.Code.findKind()
 	p.ClearSince = cmp.Or(p.ClearSince, time.Now().UTC())
 	if kind.window == 0 {
 		p.found = 0
 	}
-	if !p.hasBegun || p.absent <= max(kind.endDelay, min(2*p.longestGap, recurrenceChecks)) {
+	if !p.hasBegun || !p.isDueToEnd() || p.isSupersededBy(lasting) {
 		return false
 	}
 	p.hasBegun, p.hasEnded, p.found = false, true, 0
 	return true
+}
+
+func (p *trackedProblem) isDueToEnd() bool {
+	return p.absent > max(p.Code.findKind().endDelay, min(2*p.longestGap, recurrenceChecks))
 }
 
 func (p *trackedProblem) canBeForgotten() bool {
