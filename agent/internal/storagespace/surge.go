@@ -15,6 +15,8 @@ const (
 	sampleStep = 5 * time.Minute
 	// A surge must show in each of surgeParts of its window, which a single jump does not.
 	surgeParts = 3
+	// maxPart divides a day further, because a backup and one copy can touch all of its thirds.
+	maxPart = 4 * time.Hour
 	// peakMargin of the capacity is by how much a recurring peak may exceed the earlier ones.
 	peakMargin = 0.02
 )
@@ -72,15 +74,16 @@ func (r *recentLevels) addLevel(now time.Time, level int64, isExpected bool) {
 
 // findSteadyRate returns the growth in the slowest part of a window, in bytes per second; 0 if the samples do not cover it.
 func (r *recentLevels) findSteadyRate(window time.Duration) float64 {
+	part := min(window/surgeParts, maxPart)
 	slowest, end, parts := math.Inf(1), r.latest, 0
 	for _, start := range slices.Backward(r.samples) {
 		length := end.at.Sub(start.at)
-		if length < window/surgeParts {
+		if length < part {
 			continue
 		}
 		slowest = min(slowest, float64(end.level-start.level)/length.Seconds())
 		end = start
-		if parts++; parts == surgeParts {
+		if parts++; parts == int(window/part) {
 			return slowest
 		}
 	}

@@ -32,6 +32,7 @@ func TestPassingGrowthIsNoSurge(t *testing.T) {
 	for name, percentAt := range map[string]func(hour float64) float64{
 		"a new VM":       func(hour float64) float64 { return 50 + 38*rise(hour-30, 0.15) },
 		"a known backup": func(hour float64) float64 { return 60 + 28*rise(math.Mod(hour, 24)-20, 1) },
+		"two copies":     func(hour float64) float64 { return 55 + 10*rise(hour-30, 1) + 16*rise(hour-42, 4) },
 		"arriving disks": func(hour float64) float64 { return 20 + 68*rise(hour-30, 2) },
 	} {
 		w := newWatcher()
@@ -40,6 +41,16 @@ func TestPassingGrowthIsNoSurge(t *testing.T) {
 			if s := observePercent(w, hour, percentAt(hour)); s.IsLow && hour > 24 {
 				t.Fatalf("%s, in hour %.1f: %+v", name, hour, s)
 			}
+		}
+	}
+}
+
+func TestSmallBurstsAreNoSurge(t *testing.T) {
+	w := newWatcher()
+	for hour := 0.0; hour < 24; hour += 0.1 {
+		// A job takes 3 % in 45 minutes, and releases them after four hours.
+		if s := observePercent(w, hour, 70+min(3, 4*math.Mod(hour, 4))); s.IsLow {
+			t.Fatalf("in hour %.1f: %+v", hour, s)
 		}
 	}
 }
