@@ -97,9 +97,9 @@ func findMedianStep(changes []float64) float64 {
 }
 
 // dropBursts returns the changes without their bursts, unless these recur with about the same size. Such rises are
-// growth, and such falls regular cleanups.
+// growth, and such falls regular cleanups. So are leastCleanups falls of any size.
 func dropBursts(changes []float64, level float64) []float64 {
-	const sizeTolerance = 0.15
+	const sizeTolerance, leastCleanups = 0.15, 3
 	usual := slices.Clone(changes)
 	var sizes []float64
 	for range maxEvents {
@@ -110,7 +110,8 @@ func dropBursts(changes []float64, level float64) []float64 {
 		size := floats.Sum(usual[first:end])
 		sizes = append(sizes, size)
 		alike := floats.Count(func(other float64) bool { return math.Abs(other/size-1) < sizeTolerance }, sizes)
-		if alike >= leastRises || size < 0 && alike > 1 {
+		keepsFalling := len(sizes) >= leastCleanups && slices.Max(sizes) < 0
+		if alike >= leastRises || size < 0 && alike > 1 || keepsFalling {
 			return changes
 		}
 		usual = slices.Delete(usual, first, end)
