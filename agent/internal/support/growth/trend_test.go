@@ -67,7 +67,8 @@ func TestOneEventDoesNotHideGrowth(t *testing.T) {
 
 func TestJumpInNoisyDemandIsNoGrowth(t *testing.T) {
 	const series = 100
-	for _, perDay := range []float64{0, 1} {
+	// The fit expects correlated noise, so it often calls slow growth beside a jump unclear. Finding more costs false purchases.
+	for perDay, maxWrong := range map[float64]int{0: 0, 0.5: 45, 1: 5} {
 		wrong := 0
 		for seed := range uint64(series) {
 			random := rand.New(rand.NewPCG(seed, 1))
@@ -83,7 +84,7 @@ func TestJumpInNoisyDemandIsNoGrowth(t *testing.T) {
 				wrong++
 			}
 		}
-		if wrong > series/20 {
+		if wrong > maxWrong {
 			t.Errorf("growth of %g a day: %d of %d trends are wrong", perDay, wrong, series)
 		}
 	}
