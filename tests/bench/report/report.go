@@ -63,6 +63,12 @@ func (p *Page) ShowSection(title, howToRead, table string) {
 	p.AddSection(title, howToRead, table)
 }
 
+// Sections returns the Markdown of the sections so far.
+func (p *Page) Sections() string { return p.sections.String() }
+
+// AddSections adds the Sections of another page.
+func (p *Page) AddSections(markdown string) { p.sections.WriteString(markdown) }
+
 // WriteFile writes the page, and creates its directory if there is none.
 func (p *Page) WriteFile(file string) error {
 	err := os.MkdirAll(filepath.Dir(file), 0o755)

@@ -19,6 +19,12 @@ type harmFigures struct {
 	BouncedVMs         int `json:"bounced_vms"`
 }
 
+func (f *harmFigures) add(more harmFigures) {
+	f.OptionalMigrations += more.OptionalMigrations
+	f.HarmfulMigrations += more.HarmfulMigrations
+	f.BouncedVMs += more.BouncedVMs
+}
+
 // harmCounter is safe for concurrent use.
 type harmCounter struct {
 	mu  sync.Mutex
@@ -29,9 +35,7 @@ type harmCounter struct {
 func (c *harmCounter) addSite(seed uint64, r *sites.Result) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sum.OptionalMigrations += r.OptionalMigrations
-	c.sum.HarmfulMigrations += r.Count(sites.HarmfulMigration)
-	c.sum.BouncedVMs += r.Count(sites.Bounced)
+	c.sum.add(harmFigures{r.OptionalMigrations, r.Count(sites.HarmfulMigration), r.Count(sites.Bounced)})
 	for _, f := range r.Findings {
 		fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n%s", seed, f.Fault, f.Text, f.Before)
 	}

@@ -57,71 +57,17 @@ var (
 func main() { runner.MainAsTest(runBenchmark) }
 
 func runBenchmark() {
+	var cases runner.Cases[partResult]
+	cases.DefineFlags()
+	var names []string
+	for _, p := range parts {
+		names = append(names, p.name)
+	}
 	runner.Main(runner.Benchmark[figures]{
-		Name: "sites", Title: "Random sites",
+		Name: "sites", Title: "Random sites", Parts: names, KeepsResults: true,
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. " +
 			"The agents store their history. Demand is synthetic: all VMs have noise, and every third one has bursts of twice its usual demand.",
-		// The longest comes last.
-		Parts: []string{"plan", "idle", "pools", "repair", "runway", "events", "verdicts", "rolling", "incidents", "sleep", "spread", "advice", "maintenance"},
-		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
-			var harm harmCounter
-			run.MeasurePart(ctx, "plan", func() (err error) {
-				f.planFigures, err = measurePlanTime(ctx, run.Page)
-				return err
-			})
-			run.MeasurePart(ctx, "idle", func() (err error) {
-				f.idleFigures, err = measureIdle(ctx, run.Page)
-				return err
-			})
-			run.MeasurePart(ctx, "repair", func() (err error) {
-				f.repairFigures, err = measureRepairs(ctx, run.Page, *first, *fragmented)
-				return err
-			})
-			run.MeasurePart(ctx, "pools", func() (err error) {
-				f.poolFigures, err = measurePools(ctx, run.Page, *first, *pools)
-				return err
-			})
-			run.MeasurePart(ctx, "runway", func() (err error) {
-				f.runwayFigures, err = measureRunway(ctx, run.Page, *first, *growing, *traceDir)
-				return err
-			})
-			run.MeasurePart(ctx, "events", func() (err error) {
-				f.eventFigures, err = measureEvents(ctx, run.Page, *first, *eventful)
-				return err
-			})
-			run.MeasurePart(ctx, "verdicts", func() (err error) {
-				f.verdictFigures, err = measureVerdicts(ctx, run.Page, *first, *judged)
-				return err
-			})
-			run.MeasurePart(ctx, "rolling", func() (err error) {
-				f.rollingFigures, err = measureRolling(ctx, run.Page, *first, *rolled)
-				return err
-			})
-			run.MeasurePart(ctx, "incidents", func() (err error) {
-				f.incidentFigures, err = measureIncidents(ctx, run.Page, &harm, *first, *messy)
-				return err
-			})
-			run.MeasurePart(ctx, "sleep", func() (err error) {
-				f.sleepFigures, err = measureSleep(ctx, run.Page, &harm, *first, *sleeping)
-				return err
-			})
-			run.MeasurePart(ctx, "spread", func() (err error) {
-				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *unbalanced)
-				return err
-			})
-			run.MeasurePart(ctx, "advice", func() (err error) {
-				f.adviceFigures, err = measureAdvice(ctx, run.Page, &harm, *first, *advised)
-				return err
-			})
-			run.MeasurePart(ctx, "maintenance", func() (err error) {
-				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, &harm, *first, *stride, *count)
-				return err
-			})
-			f.sumDisagreements()
-			f.harmFigures = harm.sum
-			f.harmFigures.show(run.Page)
-			return f, nil
-		},
+		Measure: func(ctx context.Context, run *runner.Run) (figures, error) { return measureParts(ctx, run, &cases) },
 	})
 }
 
