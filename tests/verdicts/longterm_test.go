@@ -12,6 +12,7 @@ func TestLongTermAdviceHoldsAfterEvents(t *testing.T) {
 	require.Time(t)
 	all := slices.Concat(
 		PlayHistory(t, sites.DrawEventful(1001, false, sites.ImportedVMs, sites.Holidays, sites.MonthEnds, sites.RetiredHost)),
+		PlayHistory(t, sites.DrawEventful(31, true, sites.MonthEnds)), // its purchase is on the border between five and six hosts
 		PlayHistory(t, sites.DrawEventful(1003, true, sites.TemporaryVM, sites.VMOutage)))
 	for _, s := range all {
 		t.Log(s)

@@ -24,12 +24,14 @@ type eventFigures struct {
 
 const (
 	combinedEvents = 3
-	eventsMethod   = "%d sites of 4 hosts have 28 to 65 days of synthetic history with one event, or with three. Half of them keep N+1 and do not grow. " +
+	// usedSeeds have led to changes of the code, and are skipped.
+	usedSeeds    = 100
+	eventsMethod = "%d sites of 4 hosts have 28 to 65 days of synthetic history with one event, or with three. Half of them keep N+1 and do not grow. " +
 		"The others grow as in the part on the runway, and lose N+1 after 10 to 60 days: " +
 		"an answer misses that if it has no date, or a range without the true one. " +
 		"Another host is asked again after ten minutes of eightfold demand. Spare hosts, a what-if without one host and a dry run are unsafe " +
 		"if the busiest stored hour exceeds the remaining cores, and no warning has its date. " +
-		"The fit was tuned on seeds above 1,000."
+		"Development used the seeds up to 100 and above 1,000."
 )
 
 // adviceTally counts the statements of each kind.
@@ -77,7 +79,7 @@ func drawEvents(seed uint64) (name string, g sites.Growing) {
 func measureEvents(ctx context.Context, page *report.Page, first uint64, count int) (eventFigures, error) {
 	names, played := make([]string, count), make([][]*verdicts.Statement, count)
 	err := playEach(ctx, count, func(t *testing.T, i int) {
-		seed := first + uint64(i)
+		seed := usedSeeds + first + uint64(i)
 		name, site := drawEvents(seed)
 		names[i], played[i] = name, verdicts.PlayHistory(t, site)
 		for _, s := range played[i] {

@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/internal/support/work"
@@ -38,6 +39,7 @@ type Checker struct {
 	examples atomic.Pointer[datedExamples]
 	ownLoss  atomic.Pointer[ownLoss] // nil: not known
 	runway   atomic.Pointer[api.Runway]
+	advice   adviceKeeper
 	verdicts verdictCache
 	missing  missingReports
 
@@ -54,6 +56,7 @@ func New(o Options) *Checker {
 
 // Run keeps the results of CountUnprotected, CountSlots and LatestRunway current until ctx ends.
 func (s *Checker) Run(ctx context.Context) {
+	hostcall.Handle(s.opts.Mesh, methodAdvice, s.advice.answerPeer)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { work.Repeat(ctx, firstRunway, runwayInterval, s.refreshRunway) })

@@ -9,7 +9,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/runway"
-	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/growth"
 	"headroom/agent/names"
 	"headroom/planner"
@@ -120,7 +119,7 @@ func listRefusedVMs(losses []api.Loss) (refused []string) {
 // refreshRunway renews the result of LatestRunway.
 func (s *Checker) refreshRunway(ctx context.Context) {
 	var latest *api.Runway
-	if s.watchesRunway() && s.hasHistoryForTrend(ctx) {
+	if s.opts.GatherLevels != nil && s.findRunwayWatcher() == s.opts.ID && s.hasHistoryForTrend(ctx) {
 		capacity, _ := s.Capacity(ctx) // after an error it has no runway
 		latest = capacity.Runway
 	}
@@ -130,12 +129,6 @@ func (s *Checker) refreshRunway(ctx context.Context) {
 func (s *Checker) hasHistoryForTrend(ctx context.Context) bool {
 	history, _ := s.opts.GatherLevels(ctx)
 	return growth.FitTrend(history.Cores).Days >= growth.TrendDays
-}
-
-// watchesRunway reports whether this is the live host with the lowest ID.
-func (s *Checker) watchesRunway() bool {
-	isLower := func(h hosts.Host) bool { return h.ID < s.opts.ID }
-	return s.opts.GatherLevels != nil && !slices.ContainsFunc(s.opts.Hosts.ListLivePeers(), isLower)
 }
 
 // LatestRunway returns the runway of the cluster; nil: another host watches it, or it is not known.

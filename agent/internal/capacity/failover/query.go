@@ -76,7 +76,11 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario) (api.Ca
 		q.history, q.withoutHistory = s.opts.GatherLevels(ctx)
 	}
 	addedShare := float64(q.addedCores / max(1e-3, measured.CPU))
-	out.Runway = s.computeRunway(ctx, q, out.Hosts, runway.Input{Reports: remaining.Received, AddedShare: addedShare, Storage: out.Storage})
+	in := runway.Input{Reports: remaining.Received, AddedShare: addedShare, Storage: out.Storage}
+	if asked.IsZero() {
+		in.SettleAdvice = func(fresh runway.Advice) runway.Advice { return s.settleAdvice(ctx, fresh) }
+	}
+	out.Runway = s.computeRunway(ctx, q, out.Hosts, in)
 	if len(out.Silent)+len(out.Unplaced) == 0 {
 		out.Peaks = q.listPeaks()
 		out.Surplus = q.findSurplus(ctx, losses, s.opts.Hosts.ListSleepingNames())

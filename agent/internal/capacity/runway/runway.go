@@ -39,6 +39,8 @@ type Input struct {
 	WhyUnknown string
 	// IsLate stays true once the time limit is reached.
 	IsLate func() bool
+	// SettleAdvice returns the advice in force, given the fresh one; nil: none is kept, as for a what-if.
+	SettleAdvice func(fresh Advice) Advice
 }
 
 // forecast is the work on the runway of CPU and memory. Its Cluster lacks the recent load, and is repaired.
@@ -66,6 +68,9 @@ func Compute(in Input) *api.Runway {
 		out.Reason = fmt.Sprintf("a trend needs %d days of history on all hosts, and they have %d", growth.TrendDays, out.HistoryDays)
 	default:
 		f.judgeHosts(out)
+		if in.SettleAdvice != nil && out.TimedOut == "" {
+			f.keepEarlierAdvice(out)
+		}
 	}
 	for _, pool := range in.Storage {
 		in.addPool(out, pool)
