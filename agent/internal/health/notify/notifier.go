@@ -93,7 +93,7 @@ func (n *Notifier) Enqueue(p api.HealthProblem, hasEnded bool) {
 			n.dropMessage(all, findLeastUrgent(all))
 		}
 	})
-	wake(n.queued)
+	wakeDelivery(n.queued)
 }
 
 func findNextKey(all map[queueKey]target.Message) queueKey {
@@ -126,7 +126,7 @@ func (n *Notifier) editQueue(edit func(map[queueKey]target.Message)) {
 	}
 }
 
-func wake(signal chan<- struct{}) {
+func wakeDelivery(signal chan<- struct{}) {
 	select {
 	case signal <- struct{}{}:
 	default:

@@ -116,6 +116,6 @@ func (n *Notifier) sendTest(ctx context.Context) testResult {
 	if err != nil {
 		return testResult{Outcome: api.NotificationFailed, Service: service, Error: err.Error()}
 	}
-	wake(n.recovered)
+	wakeDelivery(n.recovered)
 	return testResult{Outcome: api.NotificationSent, Service: service}
 }

@@ -47,7 +47,7 @@ func parseMail(address *url.URL) (Target, error) {
 			return nil, errMailForm
 		}
 	}
-	if _, err := t.compose(Message{}, t.to); err != nil || len(t.to) == 0 {
+	if _, err := t.composeMail(Message{}, t.to); err != nil || len(t.to) == 0 {
 		return nil, errMailForm
 	}
 	if t.login != nil && t.startTLS == mail.NoTLS {
@@ -62,7 +62,7 @@ func parseMail(address *url.URL) (Target, error) {
 
 func (t *mailTarget) Service() string { return "mail" }
 
-func (t *mailTarget) compose(m Message, to []string) (*mail.Msg, error) {
+func (t *mailTarget) composeMail(m Message, to []string) (*mail.Msg, error) {
 	msg := mail.NewMsg()
 	msg.SetUserAgent("headroom")
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
@@ -88,11 +88,11 @@ func (t *mailTarget) Send(ctx context.Context, m Message) error {
 
 // sendTo reaches all of the addresses or none.
 func (t *mailTarget) sendTo(ctx context.Context, m Message, to ...string) error {
-	msg, err := t.compose(m, to)
+	msg, err := t.composeMail(m, to)
 	if err != nil {
 		return err
 	}
-	dial := func(context.Context, string, string) (net.Conn, error) { return t.dial(ctx) }
+	dial := func(context.Context, string, string) (net.Conn, error) { return t.dialServer(ctx) }
 	options := []mail.Option{mail.WithDialContextFunc(dial), mail.WithTimeout(Timeout), mail.WithTLSPolicy(t.startTLS), mail.WithTLSConfig(t.tls)}
 	password, _ := t.login.Password()
 	if t.login != nil {
@@ -122,8 +122,8 @@ func isRejection(err error) bool {
 	return ok && failure.ErrorCode() != 0 && (failure.Reason == mail.ErrSMTPRcptTo || failure.Reason == mail.ErrSMTPDataClose)
 }
 
-// dial returns a connection that is closed when ctx ends.
-func (t *mailTarget) dial(ctx context.Context) (net.Conn, error) {
+// dialServer returns a connection that is closed when ctx ends.
+func (t *mailTarget) dialServer(ctx context.Context) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(t.host, t.choosePort()))
 	if err != nil {
 		return nil, err

@@ -59,7 +59,7 @@ func startMailServer(t *testing.T) mailServer {
 }
 
 func sendMail(ctx context.Context, server string, roots *x509.CertPool) error {
-	target := must(parse(server + addresses)).(*mailTarget)
+	target := must(parseURL(server + addresses)).(*mailTarget)
 	target.tls.RootCAs = roots
 	return target.Send(ctx, sample)
 }
@@ -108,7 +108,7 @@ func TestHungMailServerEndsTheAttempt(t *testing.T) {
 func TestRefusedAddressDoesNotCutOffTheOthers(t *testing.T) {
 	s := startMailServer(t)
 	for i, refused := range []string{"deleted@example.org", "unverified@example.org"} {
-		target := must(parse("smtp://127.0.0.1:" + s.plain + "?from=a@example.org&to=" + refused + ",ops@example.org"))
+		target := must(parseURL("smtp://127.0.0.1:" + s.plain + "?from=a@example.org&to=" + refused + ",ops@example.org"))
 		expectError(t, refused, target.Send(t.Context(), sample), "only 1 of 2 recipients were reached: "+refused)
 		if files := must(filepath.Glob(filepath.Join(s.maildir, "new", "*"))); len(files) != i+1 {
 			t.Errorf("%s: %d mails have arrived", refused, len(files))

@@ -39,14 +39,14 @@ func Read(path string) (Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the URL: %w", err)
 	}
-	target, err := parse(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")))
+	target, err := parseURL(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return target, nil
 }
 
-func parse(text string) (Target, error) {
+func parseURL(text string) (Target, error) {
 	address, err := url.Parse(text)
 	if err != nil || address.Scheme == "" || address.Fragment != "" || strings.ContainsFunc(text, unicode.IsSpace) {
 		return nil, errors.New("expected one URL in UTF-8, without quotes; percent-encode spaces, and / ? # % in a password")

@@ -57,7 +57,7 @@ func sendToMock(ctx context.Context, t *testing.T, url string, handler http.Hand
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	address := server.Listener.Addr().String()
-	target, err := parse(strings.Replace(url, "MOCK", address, 1))
+	target, err := parseURL(strings.Replace(url, "MOCK", address, 1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func TestBadURLsAreNotQuoted(t *testing.T) {
 		"slack://s3cr3t@x", "telegram://s3cr3t@telegram?chats=1", "telegram://1:s3cr3t@telegram?chats=1&ParseMode=HTML", "ntfy://h/t?x=s3cr3t",
 		"slack:", "discord:", "telegram:", "ntfy:",
 	} {
-		_, err := parse(text)
+		_, err := parseURL(text)
 		expectError(t, text, err, "")
 	}
 }
