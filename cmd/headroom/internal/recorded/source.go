@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	_ "time/tzdata" // a minimal system has no time zones
 
 	"github.com/spf13/pflag"
 

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	_ "time/tzdata" // a minimal system has no time zones
 
 	"headroom/cmd/headroom/internal/clitest"
 )
