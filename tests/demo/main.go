@@ -115,8 +115,8 @@ func (r *runner) openDisplay(stop func(), plain bool) (end func()) {
 	}
 }
 
-// numberPattern matches numbers, which plainScreen ignores when it compares decisions.
-var numberPattern = regexp.MustCompile(`[0-9.]+`)
+// detailPattern matches what plainScreen ignores when it compares decisions: numbers, and the remarks after the reason.
+var detailPattern = regexp.MustCompile(`[0-9.]+|(;| \().*`)
 
 // plainScreen prints changes, and the state of the hosts every five seconds.
 type plainScreen struct {
@@ -149,7 +149,7 @@ func (p *plainScreen) printSnapshot(s snapshot) {
 		}
 	}
 	for _, h := range s.hosts {
-		if key := h.name + numberPattern.ReplaceAllString(h.decision, "#"); h.decision != "" && !p.seen[key] {
+		if key := h.name + detailPattern.ReplaceAllString(h.decision, ""); h.decision != "" && !p.seen[key] {
 			p.seen[key] = true
 			fmt.Fprintf(p.out, "  %4.0f s  %s decides: %s\n", s.elapsed.Seconds(), h.name, h.decision)
 		}

@@ -239,6 +239,9 @@ func (r *runner) refresh(ctx context.Context, elapsed time.Duration) {
 		}
 		hosts = append(hosts, h)
 	}
+	if ctx.Err() != nil {
+		return // the run has ended, and some answers are missing
+	}
 	lost := 0.0
 	if work, err := r.testbed.readWork(); err == nil {
 		for _, w := range work {

@@ -24,7 +24,8 @@ const (
 // hosts have room for one or two of them. QEMU needs about a fifth more CPU time than the script
 // demands: a VM with a demand of 0.20 cores uses 0.24. The web server needs half as much again,
 // because the network is emulated too. On a slow machine QEMU needs nearly three times as much as
-// the script, so the demand begins low.
+// the script, so the demand begins low. The database and the cache end near a third of the host
+// each: with less, the scheduler would leave the web server enough, and no work would be lost.
 const (
 	hosts = 3
 	quota = 0.8 // cores per host
@@ -33,8 +34,8 @@ const (
 var guests = []guest{
 	{1, "mail", "constant:0.05"},
 	{2, "wiki", "constant:0.06"},
-	{0, "db", "ramp:0.03,0.16,52s,60s"}, // each VM starts some seconds after the one before
-	{0, "cache", "ramp:0.02,0.12,48s,60s"},
+	{0, "db", "ramp:0.03,0.25,52s,60s"}, // each VM starts some seconds after the one before
+	{0, "cache", "ramp:0.02,0.21,48s,60s"},
 	{0, webServer, formatWebDemand(maxWebPeak)},
 }
 

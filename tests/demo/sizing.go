@@ -13,7 +13,7 @@ import (
 
 const (
 	// webPeakCores is what the web server's QEMU should use at its peak: too much for the first host, but not for another.
-	webPeakCores = 0.62
+	webPeakCores = 0.55
 	sizingTime   = 5 * time.Second
 )
 
