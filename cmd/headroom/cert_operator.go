@@ -27,6 +27,9 @@ type operatorCmd struct {
 	readOnly, revoke, force bool
 }
 
+// operatorLifetime is the default validity of a certificate.
+const operatorLifetime = 90 * 24 * time.Hour
+
 const operatorLong = `Issue a certificate to an operator: a person or a program that works with all hosts from
 another machine. Without a NAME, list the valid certificates issued from this CA directory.
 
@@ -48,7 +51,7 @@ func (c *operatorCmd) newCommand() *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.StringVar(&c.out, "out", "", "`file` for the credentials (default: ~/.config/headroom/operator.pem)")
-	cli.AddDuration(f, &c.lifetime, "for", 90*24*time.Hour, "`time` until the certificate expires, 365d at most")
+	cli.AddDuration(f, &c.lifetime, "for", operatorLifetime, "`time` until the certificate expires, 365d at most")
 	f.BoolVar(&c.readOnly, "read-only", false, "grant read-only access")
 	f.BoolVar(&c.revoke, "revoke", false, "make the hosts refuse the certificates of NAME")
 	f.BoolVar(&c.force, "force", false, "replace the file; with --revoke, accept a name that is not in the list")

@@ -65,6 +65,7 @@ var sweptCommands = map[string]sweptCommand{
 	"hook run":        {args: "VM start begin -"},
 	"images delete":   {args: "FILE", failsWith: "not found"},
 	"import":          {args: "FILE"},
+	"install":         {args: "HOST --dir NEW --operator ann", failsWith: "no package"}, // nor is there an ssh
 	"invite":          {args: "--dir NEW --address ADDRESS", isEndless: true},
 	"join":            {args: "TOKEN --config CONFIG --bind ADDRESS"},
 	"leave":           {args: "--config CONFIG", failsWith: "in no cluster"},

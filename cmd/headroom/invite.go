@@ -65,11 +65,11 @@ func (c *inviteCmd) invite(ctx context.Context) error {
 	if c.hosts < 1 || c.lifetime <= 0 || c.lifetime > 7*24*time.Hour {
 		return fmt.Errorf("%w: give at least one host, and at most 7d", cli.ErrUsage)
 	}
-	settings, err := c.readSettings()
+	settings, err := readSharedSettings(c.settings)
 	if err != nil {
 		return err
 	}
-	if err := c.ensureCA(); err != nil {
+	if err := c.ensureCA(c.dir, c.cluster); err != nil {
 		return err
 	}
 	addresses, err := c.addresses()
@@ -132,33 +132,36 @@ func (c *inviteCmd) listen(address netip.AddrPort) (net.Listener, error) {
 	return net.Listen("tcp", net.JoinHostPort("", strconv.Itoa(int(address.Port()))))
 }
 
-// readSettings checks the file for the new hosts before any host gets it.
-func (c *inviteCmd) readSettings() ([]byte, error) {
-	if c.settings == "" {
+// readSharedSettings checks the file for the new hosts before any host gets it.
+func readSharedSettings(path string) ([]byte, error) {
+	if path == "" {
 		return nil, nil
 	}
-	b, err := bounded.ReadFile(c.settings, config.MaxFile)
+	b, err := bounded.ReadFile(path, config.MaxFile)
 	if err != nil {
 		return nil, fmt.Errorf("settings for new hosts: %w", err)
 	}
-	_, err = config.Flatten(c.settings, b)
+	_, err = config.Flatten(path, b)
 	return b, err
 }
 
 // ensureCA creates the cluster's secrets if there are none.
-func (c *inviteCmd) ensureCA() error {
-	_, err := os.Stat(filepath.Join(c.dir, mesh.CAFileName))
+func (e *env) ensureCA(dir, cluster string) error {
+	_, err := os.Stat(filepath.Join(dir, mesh.CAFileName))
 	if err == nil || !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err := errors.Join(mesh.CreateCA(c.dir, c.cluster), mesh.CreateKey(filepath.Join(c.dir, invite.KeyFileName))); err != nil {
+	if err := mesh.CreateCA(dir, cluster); err != nil {
 		return err
 	}
-	out := c.out
-	if c.json {
-		out = c.errOut
+	if err := mesh.CreateKey(filepath.Join(dir, invite.KeyFileName)); err != nil {
+		return err
 	}
-	fmt.Fprintf(out, "Created the secrets of cluster %s in %s. Back up that directory, and keep it secret.\n\n", c.cluster, c.dir)
+	out := e.out
+	if e.json {
+		out = e.errOut
+	}
+	fmt.Fprintf(out, "Created the secrets of cluster %s in %s. Back up that directory, and keep it secret.\n\n", cluster, dir)
 	return nil
 }
 

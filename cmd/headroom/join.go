@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -25,13 +27,16 @@ import (
 	"headroom/agent/platform"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
+	"headroom/cmd/headroom/internal/install"
 	"headroom/mesh"
 	"headroom/mesh/durable"
 	"headroom/mesh/invite"
 )
 
 const (
-	gossipPort = 7946
+	gossipPort = install.GossipPort
+	// maxTokenLine limits a token on standard input.
+	maxTokenLine = 4096
 	// agentUser is the user that the agent runs as. The package creates it.
 	agentUser = "headroom"
 	// joinPatience is how long the agent may take to find the other hosts.
@@ -43,6 +48,8 @@ type joinCmd struct {
 	*env
 	config string
 	bind   string
+	// stdio says that standard input and output lead to the inviter, as `headroom install` arranges it.
+	stdio bool
 	// restart restarts the agent; tests replace it.
 	restart func(context.Context) error
 }
@@ -52,7 +59,8 @@ func (c *joinCmd) newCommand() *cobra.Command {
 		Use:   "join TOKEN",
 		Short: "Make this host a member of a cluster",
 		Long: `Make this host a member of a cluster. ` + "`headroom invite`" + ` prints the token, on the machine
-with the key of the cluster's certificate authority.
+with the key of the cluster's certificate authority. With - as TOKEN, the command reads it from
+standard input, which keeps it out of the process list and the shell's history.
 
 The command makes a key for this host, gets its certificate, and writes the settings of
 the cluster to the configuration. Then it enables and restarts the agent, waits until it has found
@@ -66,12 +74,40 @@ certificate, without a restart.
 Undo it with ` + "`headroom leave`" + `.`,
 		Example: "  sudo headroom join headroom1-...",
 		Args:    cli.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return c.join(cmd.Context(), args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == "-" {
+				return c.joinFromInput(cmd.Context(), cmd.InOrStdin())
+			}
+			return c.join(cmd.Context(), args[0])
+		},
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
 	cmd.Flags().StringVar(&c.bind, "bind", "",
 		"`IP:PORT` of this host for the other hosts (default: the address that reaches the other machine, and port "+strconv.Itoa(gossipPort)+")")
+	cmd.Flags().BoolVar(&c.stdio, "stdio", false, "with - as TOKEN, reach the inviter through standard input and output")
+	cmd.Flags().Lookup("stdio").Hidden = true
 	return cmd
+}
+
+// joinFromInput takes the token from the first line of the input.
+func (c *joinCmd) joinFromInput(ctx context.Context, input io.Reader) error {
+	in := bufio.NewReaderSize(input, maxTokenLine)
+	var token invite.Token
+	err := cli.RunUntilInterrupted(ctx, func() (err error) {
+		line, _ := in.ReadSlice('\n') // ParseToken refuses an incomplete one
+		token, err = invite.ParseToken(string(line))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w: standard input: %w", cli.ErrUsage, err)
+	}
+	if c.stdio {
+		if token, err = install.RelayInvitation(ctx, token, in, c.out); err != nil {
+			return err
+		}
+		c.out = c.errOut
+	}
+	return c.join(ctx, token.String())
 }
 
 func (c *joinCmd) join(ctx context.Context, text string) error {

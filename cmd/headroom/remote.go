@@ -58,7 +58,7 @@ var commandsByScope = map[scope][]string{
 	scopeHost:     {"power sleep", "power trial"},
 	scopeFiles:    {"backtest", "simulate"},
 	scopeMachine:  {"agent", "join", "leave", "config", "hook", "power off"},
-	scopeAuthority: {"invite", "revoke", "renew", "rotate", "cert", "version", "man", "help", "completion",
+	scopeAuthority: {"install", "invite", "revoke", "renew", "rotate", "cert", "version", "man", "help", "completion",
 		cobra.ShellCompRequestCmd},
 }
 

@@ -100,7 +100,7 @@ var otherWords = map[string][]string{
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
 	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"predict"}, "migrations": {"tasks"}, "history": {"stats", "usage", "graph"},
 	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"}, "health": {"problems", "alerts", "alarms"},
-	"maintain": {"update", "upgrade", "patch", "reboot", "rolling"},
+	"maintain": {"update", "upgrade", "patch", "reboot", "rolling"}, "install": {"deploy", "setup", "bootstrap"},
 }
 
 // The help lists the commands in the order of addCommands, the common ones first.
@@ -164,6 +164,7 @@ func addCommands(root *cobra.Command, e *env) {
 		recorded.NewSimulateCommand(e, e.out, e.errOut),
 	)
 	addToGroup(root, "setup",
+		(&installCmd{env: e}).newCommand(),
 		(&inviteCmd{env: e}).newCommand(),
 		(&joinCmd{env: e, restart: e.enableAgent}).newCommand(),
 		(&leaveCmd{env: e, restart: restartAgent}).newCommand(),

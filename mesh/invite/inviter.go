@@ -24,11 +24,12 @@ import (
 )
 
 const (
-	maxBody     = 64 << 10
-	maxConns    = 32
-	maxPeers    = 8 // addresses that a new host gets to find the others
-	callTimeout = 10 * time.Second
-	joinPath    = "/join/v1"
+	maxBody        = 64 << 10
+	maxConns       = 32
+	maxPeers       = 8 // addresses that a new host gets to find the others
+	callTimeout    = 30 * time.Second
+	minDialTimeout = 5 * time.Second
+	joinPath       = "/join/v1"
 	// maxClockSkew is the time by which certificates are backdated. Beyond it, a new one is not valid everywhere.
 	maxClockSkew = 5 * time.Minute
 

@@ -81,7 +81,9 @@ func Join(ctx context.Context, t Token, host NewHost) (Joined, error) {
 
 // dial connects to the first address that answers, and verifies that it is the Inviter.
 func dial(ctx context.Context, t Token) (net.Conn, error) {
-	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: callTimeout / 2}, Config: &tls.Config{
+	// The addresses share the time, so that a busy host has more for its handshake if there are few.
+	timeout := max(minDialTimeout, callTimeout/time.Duration(max(1, len(t.Addresses))))
+	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: timeout}, Config: &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		// The token has the fingerprint of the CA. VerifyConnection checks it.
 		InsecureSkipVerify: true,

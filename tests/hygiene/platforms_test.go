@@ -13,6 +13,8 @@ import (
 const (
 	drivers    = "agent/internal/driver"
 	openerFile = "agent/platforms.go"
+	// installer prepares a platform before any agent runs on it, in a file of that name.
+	installer = "cmd/headroom/internal/install"
 )
 
 var managerName = regexp.MustCompile(`(?i)incus|proxmox`)
@@ -47,7 +49,7 @@ func TestPlatformsStayInTheirDrivers(t *testing.T) {
 				}
 				name := strings.ToLower(managerName.FindString(text))
 				switch {
-				case name != "" && !isIn(openerFile, drivers+"/"+name) && !isIn(readersOfExports...),
+				case name != "" && !isIn(openerFile, drivers+"/"+name, installer+"/"+name+".go") && !isIn(readersOfExports...),
 					text == `"headroom/agent/hypervisor"` && !isIn(libvirtUsers...),
 					strings.HasPrefix(text, `"headroom/`+drivers+"/") && !isIn(openerFile, drivers):
 					t.Errorf("%s has %.60s: only a driver and %s may know of a platform", file, text, openerFile)

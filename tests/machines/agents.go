@@ -31,8 +31,8 @@ no_progress = "5m"
 stable_after = "5s"
 `
 
-// JoinAgents makes one cluster of the agents on all machines, as docs/guide/tutorial.md
-// describes it, and returns when each of them may move VMs.
+// JoinAgents makes one cluster of the agents on all machines, as docs/guide/install.md
+// describes it for an installation by hand, and returns when each of them may move VMs.
 func (g *Group) JoinAgents(ctx context.Context) error { return g.JoinAgentsWith(ctx, agentSettings) }
 
 // JoinAgentsWith is JoinAgents with other common settings, in TOML.

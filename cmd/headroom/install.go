@@ -1,0 +1,202 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/install"
+	"headroom/mesh"
+)
+
+const maxInstallHosts = 256
+
+// installCmd sets up hosts over SSH.
+type installCmd struct {
+	*env
+	packages               []string
+	dir, cluster, settings string
+	operator, sshConfig    string
+	network                netip.Prefix
+	dryRun, yes            bool
+
+	prompt   install.Prompt
+	sessions []*install.Session
+}
+
+const installLong = `Install the Debian package on hosts, join them to a cluster, and issue your operator
+certificate. On Proxmox VE, also create a read-only API token for each node. New hosts start
+in mode advise, and migrate nothing.
+
+The command inspects all hosts, shows what it will change, and asks first. Repeat it after a
+failure, to add a host, or with a newer package to upgrade one host at a time. Members keep
+their settings, and a member of another cluster is refused.
+
+It runs your ssh, with your configuration, agent and jump hosts, and checks host keys even if
+StrictHostKeyChecking is off. Log in as root, or as a user who may use sudo.
+
+Run it on a machine that you trust and that is not a hypervisor: the cluster's certificate
+authority stays there. The hosts must reach each other at ports 7946 and 7947, and this
+machine must reach them at 7947. Firewalls are not changed.`
+
+func (c *installCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "install HOST...", Short: "Install headroom on hosts over SSH, and join them to a cluster", Long: installLong,
+		Example: "  headroom install root@hv1 root@hv2 root@hv3\n  headroom install hv4 --network 10.0.1.0/24 --dry-run",
+		Args:    cli.RangeArgs(1, maxInstallHosts),
+		RunE: func(cmd *cobra.Command, targets []string) error {
+			c.prompt = install.Prompt{In: cmd.InOrStdin(), Out: c.errOut}
+			defer c.closeSessions()
+			return c.installHosts(cmd.Context(), targets)
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&c.packages, "package", nil, "package `file`, once for each architecture (default: headroom*.deb in dist, or here)")
+	f.StringVar(&c.dir, "dir", "", "CA `directory` with the cluster's secrets (default: ./headroom-ca if it exists, or ~/headroom-ca)")
+	f.StringVar(&c.cluster, "cluster", "", "`name` of a new cluster (default: headroom)")
+	f.TextVar(&c.network, "network", netip.Prefix{}, "`CIDR` of the network for the agents and their migrations (default: the addresses that ssh reaches)")
+	f.StringVar(&c.settings, "settings", "", "`file` with settings for the new hosts, in the form of headroom.toml")
+	f.StringVar(&c.operator, "operator", "", "`name` in your certificate (default: your user name)")
+	f.StringVar(&c.sshConfig, "ssh-config", "", "`file` to use instead of ~/.ssh/config")
+	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan, and change nothing")
+	f.BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+// textOutput leaves the standard output to --json.
+func (c *installCmd) textOutput() io.Writer {
+	if c.json {
+		return c.errOut
+	}
+	return c.out
+}
+
+func (c *installCmd) installHosts(ctx context.Context, targets []string) error {
+	for _, target := range targets {
+		if err := install.CheckTarget(target); err != nil {
+			return fmt.Errorf("%w: %w", cli.ErrUsage, err)
+		}
+	}
+	cluster, err := c.readCluster()
+	if err != nil {
+		return err
+	}
+	access, err := c.planAccess(cluster)
+	if err != nil {
+		return err
+	}
+	plan, err := c.planHosts(ctx, cluster, targets)
+	if err != nil {
+		return err
+	}
+	access.isDue = access.isDue || plan.HasStep(install.StepJoin) // the file lists the hosts' addresses
+	if err := plan.Describe(c.textOutput()); err != nil {
+		return err
+	}
+	if access.isDue {
+		cli.WriteRow(c.textOutput(), "Issue an operator certificate to "+access.operator.Name+", in "+access.path+".")
+	}
+	if !c.dryRun {
+		if err := c.applyPlan(ctx, cluster, plan, access); err != nil {
+			return err
+		}
+	}
+	if c.json {
+		return cli.WriteJSON(c.out, plan)
+	}
+	return nil
+}
+
+func (c *installCmd) readCluster() (install.Cluster, error) {
+	settings, err := readSharedSettings(c.settings)
+	if err != nil {
+		return install.Cluster{}, err
+	}
+	dir, err := c.chooseDir()
+	if err != nil {
+		return install.Cluster{}, fmt.Errorf("CA directory: %w; name one with --dir", err)
+	}
+	return install.ReadCluster(dir, c.cluster, settings)
+}
+
+// chooseDir puts a new CA where the renewal timer looks for it. The current directory is usually the source tree.
+func (c *installCmd) chooseDir() (string, error) {
+	const name = "headroom-ca"
+	if c.dir != "" {
+		return filepath.Abs(c.dir)
+	}
+	if _, err := os.Stat(filepath.Join(name, mesh.CAFileName)); !errors.Is(err, os.ErrNotExist) {
+		return filepath.Abs(name)
+	}
+	home, err := os.UserHomeDir()
+	return filepath.Join(home, name), err
+}
+
+// planHosts inspects one host at a time, because ssh and sudo may ask questions.
+func (c *installCmd) planHosts(ctx context.Context, cluster install.Cluster, targets []string) (install.Plan, error) {
+	packages, err := install.ReadPackages(c.packages)
+	if err != nil {
+		return install.Plan{}, err
+	}
+	var hosts []install.Host
+	var obstacles []error
+	for _, target := range targets {
+		cli.WriteRow(c.errOut, "Inspecting "+target+" ...")
+		host, err := c.inspectHost(ctx, target, packages)
+		switch {
+		case ctx.Err() != nil:
+			return install.Plan{}, ctx.Err()
+		case err != nil:
+			obstacles = append(obstacles, fmt.Errorf("%s: %w", target, err))
+		default:
+			hosts = append(hosts, host)
+		}
+	}
+	cli.WriteRow(c.errOut)
+	plan, err := install.MakePlan(cluster, hosts, packages, c.network)
+	if err := errors.Join(append(obstacles, err)...); err != nil {
+		return plan, fmt.Errorf("nothing was changed:\n%w", err)
+	}
+	return plan, nil
+}
+
+func (c *installCmd) inspectHost(ctx context.Context, target string, packages map[string]install.Package) (install.Host, error) {
+	session, err := install.Connect(ctx, target, install.Login{ConfigFile: c.sshConfig, AskPassword: c.prompt.AskPassword})
+	if err != nil {
+		return install.Host{}, err
+	}
+	c.sessions = append(c.sessions, session)
+	return install.Inspect(ctx, session, packages)
+}
+
+func (c *installCmd) closeSessions() {
+	for _, session := range c.sessions {
+		session.Close()
+	}
+}
+
+func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, plan install.Plan, access operatorAccess) error {
+	hasChanges := access.isDue || plan.HasStep(install.StepInstall, install.StepUpgrade, install.StepToken)
+	if hasChanges && !c.yes {
+		if err := c.prompt.Confirm(ctx); err != nil {
+			return err
+		}
+	}
+	out := c.textOutput()
+	cli.WriteRow(out)
+	if err := c.ensureCA(cluster.Dir, cluster.Name); err != nil {
+		return err
+	}
+	if err := plan.Apply(ctx, out); err != nil {
+		return fmt.Errorf("the installation is incomplete; fix the cause, and repeat the command:\n%w", err)
+	}
+	cli.WriteRow(out, "Done: all named hosts are in cluster "+cluster.Name+".")
+	return c.grantAccess(ctx, cluster, access)
+}

@@ -1,0 +1,117 @@
+package install
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/mesh"
+)
+
+//go:embed inspect.sh
+var inspectScript string
+
+// Host is the state of a host before the installation.
+type Host struct {
+	session *Session
+	id      mesh.HostID
+	name    string
+	// architecture is empty without apt or systemd.
+	architecture string
+	addresses    []netip.Addr
+	clockSkew    time.Duration
+	firewall     string
+	isDpkgLocked bool
+	lacksToken   bool
+
+	// version is that of the installed package. isCurrent says that the given package is not newer.
+	version   string
+	isCurrent bool
+	settings  hostSettings
+	ca        []byte
+	// isGossiping says that the agent runs as a member of a cluster.
+	isGossiping bool
+}
+
+// hostSettings has the part of a configuration that the plan depends on. The rest may be that of a later release.
+type hostSettings struct {
+	Agent struct{ Mode string }
+	Mesh  struct{ Cluster, Name, Bind string }
+}
+
+func (s hostSettings) onlyAdvises() bool { return s.Agent.Mode == "" || s.Agent.Mode == "advise" }
+
+func (h Host) isMember() bool { return h.settings.Mesh.Bind != "" }
+
+// Inspect reads the state of a host, and changes nothing.
+func Inspect(ctx context.Context, s *Session, packages map[string]Package) (Host, error) {
+	var versions []string
+	for _, p := range packages {
+		versions = append(versions, p.Architecture+"="+p.Version)
+	}
+	asked := time.Now()
+	out, err := s.runScript(ctx, withArguments(inspectScript, versions...), nil)
+	if err != nil {
+		return Host{}, fmt.Errorf("inspect the host: %w", err)
+	}
+	h, err := parseHost(out, asked, time.Now())
+	h.session = s
+	return h, err
+}
+
+// parseHost reads the output of inspectScript, which has run between two times.
+func parseHost(out string, asked, answered time.Time) (Host, error) {
+	values := parseValues(out)
+	decodeValue := func(key string) []byte {
+		b, _ := base64.StdEncoding.DecodeString(values[key]) // its reader refuses an incomplete value
+		return b
+	}
+	h := Host{id: mesh.HostID(values["id"]), architecture: values["architecture"], firewall: values["firewall"], ca: decodeValue("ca"),
+		version: values["version"], isCurrent: values["current"] != "", isDpkgLocked: values["locked"] != "", lacksToken: values["lacks_token"] != ""}
+	seconds, err := strconv.ParseInt(values["clock"], 10, 64)
+	if err != nil {
+		return h, errors.New("the host does not report its time: check that `date +%s` works there")
+	}
+	clock := time.Unix(seconds, 0)
+	h.clockSkew = max(0, asked.Sub(clock), clock.Sub(answered))
+	if toml.Unmarshal(decodeValue("config"), &h.settings) != nil {
+		return h, fmt.Errorf("%s is not valid: run `headroom config check` there", config.DefaultPath)
+	}
+	h.name = cmp.Or(h.settings.Mesh.Name, values["name"])
+	for word := range strings.FieldsSeq(values["addresses"]) {
+		text, _, _ := strings.Cut(word, "/")
+		if address, err := netip.ParseAddr(text); err == nil && !slices.Contains(h.addresses, address) {
+			h.addresses = append(h.addresses, address)
+		}
+	}
+	h.isGossiping = slices.Contains(listLiveMembers(decodeValue("members")), h.id)
+	return h, nil
+}
+
+// listLiveMembers reads the output of `headroom members --json`. A stopped or standalone agent has none.
+func listLiveMembers(out []byte) (ids []mesh.HostID) {
+	var members []api.Member
+	if json.NewDecoder(bytes.NewReader(out)).Decode(&members) != nil {
+		return nil
+	}
+	for _, m := range members {
+		if m.Addr != "" && m.HostState().CanAnswer() {
+			ids = append(ids, mesh.HostID(m.ID))
+		}
+	}
+	return ids
+}

@@ -1,0 +1,28 @@
+# Prints the state of a host as KEY=VALUE, and changes nothing. The arguments are ARCHITECTURE=VERSION of each package.
+exec 2>/dev/null
+echo "clock=$(date +%s)"
+echo "name=$(uname -n)"
+echo "id=$(cat /etc/machine-id)"
+echo "addresses=$(ip -o address show up scope global | awk '!/ temporary / { printf "%s ", $4 }')"
+[ -d /run/systemd/system ] && command -v apt-get >/dev/null || exit 0
+
+architecture=$(dpkg --print-architecture)
+echo "architecture=$architecture"
+state=$(dpkg-query -W -f '${db:Status-Status} ${Version}' headroom || true)
+case $state in installed\ * | triggers-*)
+  echo "version=${state#* }"
+  for package; do
+    if [ "${package%%=*}" = "$architecture" ] && dpkg --compare-versions "${state#* }" ge "${package#*=}"; then echo current=yes; fi
+  done
+  echo "members=$(timeout 60 /usr/bin/headroom --json --socket /run/headroom/headroom.sock members | base64 -w0)"
+esac
+if grep -q ":$(stat -c %i /var/lib/dpkg/lock-frontend) " /proc/locks; then echo locked=yes; fi
+echo "config=$(base64 -w0 /etc/headroom/headroom.toml)"
+echo "ca=$(base64 -w0 /etc/headroom/ca.pem)"
+if [ -d /etc/pve ] && command -v pveum >/dev/null && ! [ -s /etc/headroom/proxmox.token ]; then echo lacks_token=yes; fi
+
+if pve-firewall status | grep -q 'Status: enabled'; then echo firewall=pve-firewall
+elif ufw status | grep -q 'Status: active'; then echo firewall=ufw
+elif firewall-cmd --state >/dev/null; then echo firewall=firewalld
+elif nft list chains | grep -q 'hook input .*policy drop'; then echo firewall=nftables
+fi

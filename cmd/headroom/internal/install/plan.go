@@ -1,0 +1,159 @@
+package install
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+const (
+	// GossipPort is the port of a new member.
+	GossipPort = 7946
+	// maxClockSkew is what the inviter allows.
+	maxClockSkew    = 5 * time.Minute
+	machineIDLength = 32
+)
+
+// Step is a change to a host.
+type Step string
+
+// The steps, in their order.
+const (
+	StepInstall Step = "install"
+	StepUpgrade Step = "upgrade"
+	StepToken   Step = "token"
+	StepJoin    Step = "join"
+)
+
+// HostPlan is what one host lacks.
+type HostPlan struct {
+	Target  string         `json:"target"`
+	Name    string         `json:"name"`
+	Address netip.AddrPort `json:"address"`
+	Steps   []Step         `json:"steps"`
+	host    Host
+	deb     Package
+}
+
+// Plan is what all hosts lack.
+type Plan struct {
+	Hosts   []HostPlan `json:"hosts"`
+	cluster Cluster
+}
+
+// HasStep reports whether any host needs one of the steps.
+func (p Plan) HasStep(steps ...Step) bool {
+	return slices.ContainsFunc(steps, func(s Step) bool { return p.countHosts(s) > 0 })
+}
+
+func (p Plan) countHosts(step Step) (n int) {
+	for _, h := range p.Hosts {
+		if slices.Contains(h.Steps, step) {
+			n++
+		}
+	}
+	return n
+}
+
+// MakePlan returns the plan, or the obstacles of all hosts. If network is valid, each agent gets an address in it.
+func MakePlan(cluster Cluster, hosts []Host, packages map[string]Package, network netip.Prefix) (Plan, error) {
+	plan := Plan{cluster: cluster}
+	var obstacles []error
+	for _, h := range hosts {
+		next, err := planHost(cluster, h, packages, network)
+		if err == nil {
+			err = plan.checkConflicts(next)
+		}
+		if err != nil {
+			obstacles = append(obstacles, fmt.Errorf("%s: %w", h.session.target, err))
+			continue
+		}
+		plan.Hosts = append(plan.Hosts, next)
+	}
+	return plan, errors.Join(obstacles...)
+}
+
+func planHost(cluster Cluster, h Host, packages map[string]Package, network netip.Prefix) (HostPlan, error) {
+	if err := checkHost(cluster, h, packages); err != nil {
+		return HostPlan{}, err
+	}
+	configured, _ := netip.ParseAddrPort(h.settings.Mesh.Bind) // a new host has none
+	address, err := chooseAddress(h, configured.Addr(), network)
+	if err != nil {
+		return HostPlan{}, err
+	}
+	p := HostPlan{Target: h.session.target, Name: h.name, Steps: []Step{}, host: h, deb: packages[h.architecture]}
+	p.Address = netip.AddrPortFrom(address, cmp.Or(configured.Port(), GossipPort))
+	switch {
+	case h.version == "":
+		p.Steps = append(p.Steps, StepInstall)
+	case !h.isCurrent:
+		p.Steps = append(p.Steps, StepUpgrade)
+	}
+	if h.lacksToken {
+		p.Steps = append(p.Steps, StepToken)
+	}
+	if p.Address != configured || !h.isGossiping {
+		p.Steps = append(p.Steps, StepJoin)
+	}
+	return p, nil
+}
+
+func checkHost(cluster Cluster, h Host, packages map[string]Package) error {
+	_, hasPackage := packages[h.architecture]
+	switch {
+	case h.architecture == "":
+		return errors.New("it lacks apt or systemd: install headroom there by hand, and use `headroom invite`")
+	case h.architecture != "amd64" && h.architecture != "arm64":
+		return fmt.Errorf("its architecture is %s, but headroom needs amd64 or arm64", h.architecture)
+	case !hasPackage:
+		return fmt.Errorf("there is no package for its architecture: run `make deb ARCH=%s`, or name one with --package", h.architecture)
+	case len(h.id) != machineIDLength:
+		return errors.New("it has no machine ID: run `systemd-machine-id-setup` there")
+	case h.clockSkew > maxClockSkew:
+		return fmt.Errorf("its clock and this machine's differ by %v: set the wrong one, for example with `timedatectl set-ntp true`",
+			h.clockSkew.Round(time.Second))
+	case h.isMember():
+		return cluster.checkMember(h)
+	case !h.settings.onlyAdvises():
+		return fmt.Errorf("it would join in mode %s: set agent.mode to \"advise\" there first", h.settings.Agent.Mode)
+	}
+	return nil
+}
+
+// chooseAddress prefers a member's present address, and then the one that ssh has reached.
+func chooseAddress(h Host, configured netip.Addr, network netip.Prefix) (netip.Addr, error) {
+	candidates := slices.DeleteFunc(slices.Clone(h.addresses), func(a netip.Addr) bool { return network.IsValid() && !network.Contains(a) })
+	switch {
+	case configured.IsUnspecified(), slices.Contains(candidates, configured):
+		return configured, nil
+	case slices.Contains(candidates, h.session.serverAddress):
+		return h.session.serverAddress, nil
+	case len(candidates) == 1, len(candidates) > 1 && network.IsValid(): // the primary address comes first
+		return candidates[0], nil
+	case network.IsValid():
+		return netip.Addr{}, fmt.Errorf("none of its addresses %v is in %v: correct --network", h.addresses, network)
+	}
+	return netip.Addr{}, fmt.Errorf("it has the addresses %v: choose the agents' network with --network", h.addresses)
+}
+
+// checkConflicts compares a host with those that are planned already.
+func (p Plan) checkConflicts(h HostPlan) error {
+	for _, other := range p.Hosts {
+		switch {
+		case other.host.id == h.host.id && slices.Equal(other.host.addresses, h.host.addresses):
+			return fmt.Errorf("it is the same host as %s: name it once", other.Target)
+		case other.host.id == h.host.id:
+			return fmt.Errorf("it has the machine ID of %s: on the clone, delete /etc/machine-id, run `systemd-machine-id-setup` and reboot", other.Target)
+		case other.Name == h.Name:
+			return fmt.Errorf("it has the name %s, as %s has: give each host its own", h.Name, other.Target)
+		case h.Address.Addr().IsUnspecified() || other.Address.Addr().IsUnspecified(): // mesh.advertise has the address
+		case other.Address == h.Address, other.Address.Addr().Is4() != h.Address.Addr().Is4():
+			return fmt.Errorf("from %v it cannot reach %s at %v: choose a common network with --network", h.Address.Addr(), other.Target, other.Address.Addr())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package install
+
+import (
+	"fmt"
+	"io"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/mesh"
+	"headroom/mesh/invite"
+)
+
+var testPackages = map[string]Package{"amd64": {Version: "2-1", Architecture: "amd64"}}
+
+// newHost returns a bare host with three networks, of which ssh reaches the second.
+func newHost(t *testing.T, n int) Host {
+	t.Helper()
+	const out = "clock=100\nname=hv%d\nid=%032[1]d\narchitecture=amd64\naddresses=192.168.122.1/24 10.0.0.%[1]d/24 2001:db8::%[1]d/64 \n"
+	h, err := parseHost(fmt.Sprintf(out, n), time.Unix(99, 0), time.Unix(999, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.session = &Session{target: h.name, serverAddress: h.addresses[1]}
+	return h
+}
+
+func TestPlanOfAHost(t *testing.T) {
+	for name, c := range map[string]struct {
+		isMember bool
+		change   func(*Host, *Cluster)
+		network  string
+		want     string
+	}{
+		"bare":            {want: "10.0.0.2:7946 [install join]"},
+		"installed":       {change: func(h *Host, _ *Cluster) { h.version, h.isCurrent, h.lacksToken = "2-1", true, true }, want: "[token join]"},
+		"member":          {isMember: true, want: "10.0.0.2:8000 []"},
+		"older member":    {isMember: true, change: func(h *Host, _ *Cluster) { h.isCurrent = false }, want: "[upgrade]"},
+		"not restarted":   {isMember: true, change: func(h *Host, _ *Cluster) { h.isGossiping = false }, want: "[join]"},
+		"other network":   {isMember: true, network: "2001:db8::/64", want: "[2001:db8::2]:8000 [join]"},
+		"other cluster":   {isMember: true, change: func(h *Host, _ *Cluster) { h.ca = []byte("other") }, want: "member of cluster prod"},
+		"lost CA":         {isMember: true, change: func(h *Host, c *Cluster) { h.ca, c.ca = nil, nil }, want: "--dir"},
+		"rotated CA":      {isMember: true, change: func(h *Host, c *Cluster) { h.ca, c.hosts = nil, []invite.HostRecord{{ID: h.id}} }, want: " []"},
+		"revoked":         {isMember: true, change: func(h *Host, c *Cluster) { c.trust.Revoke(h.id, time.Now()) }, want: "was revoked"},
+		"architecture":    {change: func(h *Host, _ *Cluster) { h.architecture = "arm64" }, want: "make deb ARCH=arm64"},
+		"no apt":          {change: func(h *Host, _ *Cluster) { h.architecture = "" }, want: "by hand"},
+		"clock":           {change: func(h *Host, _ *Cluster) { h.clockSkew = time.Hour }, want: "differ by 1h"},
+		"mode":            {change: func(h *Host, _ *Cluster) { h.settings.Agent.Mode = "auto" }, want: "would join in mode auto"},
+		"clone":           {change: func(h *Host, _ *Cluster) { h.id = newHost(t, 1).id }, want: "machine ID of hv1"},
+		"named twice":     {change: func(h *Host, _ *Cluster) { *h = newHost(t, 1) }, want: "same host"},
+		"same name":       {change: func(h *Host, _ *Cluster) { h.name = "hv1" }, want: "has the name hv1"},
+		"ssh by a tunnel": {change: func(h *Host, _ *Cluster) { h.session.serverAddress = netip.IPv6Loopback() }, want: "with --network"},
+		"ssh by IPv6":     {change: func(h *Host, _ *Cluster) { h.session.serverAddress = h.addresses[2] }, want: "common network"},
+		"private bridge":  {network: "192.168.0.0/16", want: "common network"},
+		"wrong network":   {network: "10.9.0.0/16", want: "correct --network"},
+	} {
+		h, cluster := newHost(t, 2), Cluster{Name: "prod", ca: []byte("ca")}
+		if c.isMember {
+			h.version, h.isCurrent, h.isGossiping, h.ca = "2-1", true, true, cluster.ca
+			h.settings.Mesh.Cluster, h.settings.Mesh.Bind, h.settings.Agent.Mode = "prod", "10.0.0.2:8000", "auto"
+		}
+		if c.change != nil {
+			c.change(&h, &cluster)
+		}
+		network, _ := netip.ParsePrefix(c.network)
+		plan, err := MakePlan(cluster, []Host{newHost(t, 1), h}, testPackages, network)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(plan.Hosts[1].Address, plan.Hosts[1].Steps)
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestClusterKeepsItsNameAndMode(t *testing.T) {
+	dir := t.TempDir()
+	if err := mesh.CreateCA(dir, "prod"); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := ReadCluster(dir, "", nil); err != nil || c.Name != "prod" {
+		t.Errorf("cluster %q, %v", c.Name, err)
+	}
+	_, err := ReadCluster(dir, "test", nil)
+	checkError(t, err, "CA of cluster prod")
+	_, err = ReadCluster(dir, "", []byte("[agent]\nmode = 'auto'"))
+	checkError(t, err, "agent.mode")
+}
+
+func TestIsolatedHostIsNoSuccess(t *testing.T) {
+	plan := Plan{Hosts: []HostPlan{{Name: "hv3", host: Host{id: "3"}}}}
+	plan.cluster.hosts = []invite.HostRecord{{ID: "1", Name: "hv1"}, {ID: "2", Name: "hv2"}}
+	const self = `{"id": "3", "addr": "10.0.0.3:7946", "status": "alive"}`
+	checkError(t, plan.checkMembers([]byte("["+self+"]")), "does not reach hv1, hv2")
+	if err := plan.checkMembers([]byte("[" + self + "," + strings.ReplaceAll(self, "3", "1") + "]")); err != nil {
+		t.Errorf("while hv2 is down: %v", err)
+	}
+}
+
+func TestFailedUpgradeSparesTheOtherHosts(t *testing.T) {
+	readCalls := mockPrograms(t, map[string]string{"apt-get": "true", "systemctl": "false", "mktemp": `mkdir "$MOCKS/d"; echo "$MOCKS/d"`})
+	h := HostPlan{Steps: []Step{StepUpgrade}, host: Host{session: connectMock(t), isGossiping: true}}
+	checkError(t, Plan{Hosts: []HostPlan{h, h, h}}.Apply(t.Context(), io.Discard), "the agent has not started")
+	if n := strings.Count(readCalls(), "apt-get install"); n != 1 {
+		t.Errorf("%d hosts were upgraded", n)
+	}
+}
+
+func FuzzHost(f *testing.F) {
+	f.Add("clock=1\naddresses=10.0.0.1/8\nconfig=W21lc2hd\nmembers=W3t9XQ==\n")
+	f.Fuzz(func(t *testing.T, out string) {
+		if h, err := parseHost(out, time.Unix(0, 0), time.Unix(1, 0)); err == nil && h.clockSkew < 0 {
+			t.Errorf("the skew is %v", h.clockSkew)
+		}
+	})
+}

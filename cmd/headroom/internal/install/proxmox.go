@@ -1,0 +1,17 @@
+package install
+
+import (
+	"context"
+	_ "embed"
+)
+
+//go:embed proxmox.sh
+var tokenScript string
+
+// tokenExplanation is the plan's line about tokenScript.
+const tokenExplanation = "On Proxmox VE, give the user headroom@pve the read-only role HeadroomRead on /, and a token agent-NODE for each node."
+
+func createToken(ctx context.Context, s *Session) error {
+	_, err := s.runScript(ctx, withArguments(tokenScript, "/etc/headroom/proxmox.token", "headroom"), nil)
+	return err
+}

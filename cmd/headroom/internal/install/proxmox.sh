@@ -1,0 +1,40 @@
+# Creates an API token for this node, and stores it in the file $1 for the group $2. Its secret never leaves the node.
+file=$1 group=$2
+user=headroom@pve role=HeadroomRead privileges=Sys.Audit,VM.Audit,Datastore.Audit
+node=$(uname -n)
+token=agent-${node%%.*}
+
+# pveum fails with 255, which would pass for a failure of ssh.
+pveum() { command pveum "$@" || exit 1; }
+
+# is_listed KEY VALUE ARGUMENT... looks for an entry in a list of pveum, which refuses to add what exists.
+is_listed() {
+  entry="\"$1\":\"$2\""
+  shift 2
+  list=$(pveum "$@" --output-format json) || exit 1
+  case $list in *"$entry"*) return 0 ;; esac
+  return 1
+}
+
+if is_listed roleid $role role list; then
+  pveum role modify $role --append 1 --privs $privileges
+else
+  pveum role add $role --privs $privileges
+fi
+is_listed userid $user user list || pveum user add $user
+pveum acl modify / --users $user --roles $role
+
+# A secret is shown only once. Without its file, the token of an earlier run is useless.
+if is_listed tokenid "$token" user token list $user; then
+  pveum user token remove $user "$token"
+fi
+reply=$(pveum user token add $user "$token" --privsep 0 --output-format json)
+# printf is built into the shell, so the secret is on no command line.
+secret=$(printf '%s\n' "$reply" | sed -n 's/.*"value":"\([0-9A-Za-z-]*\)".*/\1/p')
+if [ -z "$secret" ]; then
+  echo "the reply of pveum has no token" >&2
+  exit 1
+fi
+install -m 640 -g "$group" /dev/null "$file.new"
+printf '%s!%s=%s\n' $user "$token" "$secret" >"$file.new"
+mv "$file.new" "$file"
