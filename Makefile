@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -198,6 +198,9 @@ SCHEMA ?=
 bench-managers: $(if $(filter clusters,$(ARGS)),,deps build deb) ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
 	@$(if $(filter clusters,$(ARGS)),,.ci/deps machines)
 	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" -doc tests/bench/results/managers.md $(ARGS)
+
+bench-assess: build ## compare report --proxmox with agents on the mock, and time it; writes tests/bench/results/assess.md (ARGS='-only cost' for a part)
+	@GOGC=400 $(GO) run ./tests/bench/assess -bin $(BIN) -doc tests/bench/results/assess.md $(ARGS)
 
 bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint (root); writes tests/bench/results/lifecycle.md (ARGS='-only mishaps -first 7 -sequences 1' for a part)
 	@$(GO) run ./tests/bench/lifecycle $(if $(ARGS),$(ARGS),-doc tests/bench/results/lifecycle.md)

@@ -19,6 +19,7 @@ import (
 	"headroom/agent/internal/driver/proxmox"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
+	"headroom/internal/agentless"
 )
 
 // This is the one file that knows which platforms there are.
@@ -107,6 +108,16 @@ func (o *Options) setManager(m managed.Manager) {
 func (o *Options) SimulateProxmox(root string, transport http.RoundTripper) {
 	o.Simulated = true
 	o.setManager(proxmox.NewSimulated(root, transport))
+}
+
+// AssessProxmox answers for a cluster of Proxmox VE without agents. Its types are internal: other programs run
+// `headroom report --proxmox URL --json`.
+func AssessProxmox(ctx context.Context, r agentless.Request) (agentless.Result, error) {
+	recorded, managers, err := proxmox.ReadRemote(ctx, r)
+	if err != nil {
+		return agentless.Result{}, err
+	}
+	return assessCluster(ctx, r, recorded, func(o *Options) { o.setManager(managers[o.Name]) })
 }
 
 // openDriver makes the driver of this host's platform.

@@ -37,10 +37,7 @@ func (v *VM) AllocatedMiB() float64 {
 // setContainer completes a container after its Domain was replaced.
 func (m *Monitor) setContainer(v *trackedVM) {
 	dom := &v.Domain
-	v.hasMemoryLimit = dom.MaxMemoryMiB > 0
-	dom.VCPUs = cmp.Or(dom.VCPUs, m.host.CPU.Threads)
-	dom.MaxMemoryMiB = cmp.Or(dom.MaxMemoryMiB, math.Floor(m.host.Memory.TotalMiB))
-	dom.MemoryMiB = dom.MaxMemoryMiB
+	m.setContainerSize(v)
 	v.cgroups = []string{dom.Container.CgroupDir}
 	v.CPULimit = 0
 	if quota := readQuota(dom.Container.CgroupDir); !math.IsInf(quota, 1) {
@@ -50,6 +47,15 @@ func (m *Monitor) setContainer(v *trackedVM) {
 		v.container.stats, _ = cgroupstat.Read(dom.Container.CgroupDir) // that sample reports the error
 	}
 	v.updateContainerMemory(time.Now())
+}
+
+// setContainerSize gives a container without limits the size of its host.
+func (m *Monitor) setContainerSize(v *trackedVM) {
+	dom := &v.Domain
+	v.hasMemoryLimit = dom.MaxMemoryMiB > 0
+	dom.VCPUs = cmp.Or(dom.VCPUs, m.host.CPU.Threads)
+	dom.MaxMemoryMiB = cmp.Or(dom.MaxMemoryMiB, math.Floor(m.host.Memory.TotalMiB))
+	dom.MemoryMiB = dom.MaxMemoryMiB
 }
 
 // updateContainerMemory sets ResidentMiB and the result of AllocatedMiB.

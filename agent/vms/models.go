@@ -48,8 +48,7 @@ func modelBlob(vm string, r Resource) string { return modelBlobs + r.String() + 
 // restart, or on the host that the VM came from. It returns nil if there can be no
 // forecaster.
 func (m *Monitor) newVM(dom platform.Domain) (*trackedVM, error) {
-	v := &trackedVM{VM: VM{Domain: dom, Rates: unknownRates(), Demand: math.NaN(),
-		DirtyRate: math.NaN(), ResidentMiB: math.NaN(), Usage: resource.UnknownGuest(), WhyUnmeasured: "no sample yet"}}
+	v := newUnmeasuredVM(dom)
 	now := time.Now()
 	if left := m.opts.Forecast.BootTime.Duration - m.ageOf(dom); left > 0 {
 		v.bootsUntil = now.Add(left)
@@ -253,4 +252,9 @@ func (v *trackedVM) marshalModels() ([]Model, error) {
 		models = append(models, Model{VM: v.Domain.ID, Resource: Resource(r), At: time.Now(), State: state, Surges: v.surges[r].Surges()})
 	}
 	return models, errors.Join(errs...)
+}
+
+func newUnmeasuredVM(dom platform.Domain) *trackedVM {
+	return &trackedVM{VM: VM{Domain: dom, Rates: unknownRates(), Demand: math.NaN(),
+		DirtyRate: math.NaN(), ResidentMiB: math.NaN(), Usage: resource.UnknownGuest(), WhyUnmeasured: "no sample yet"}}
 }

@@ -14,6 +14,8 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/agentless"
 )
 
 // capacityCmd says whether the cluster can lose a host.
@@ -23,6 +25,7 @@ type capacityCmd struct {
 	idleWatts  uint
 	scenario   api.Scenario
 	hostMemory memoryFlag
+	source     agentlessFlags
 }
 
 func (c *capacityCmd) newCommand() *cobra.Command {
@@ -52,12 +55,15 @@ headroom does not restart the VMs of a failed host.
 The third table shows the space in each storage pool, and when its growth will fill it.
 
 Finally, it lists the hosts that could be powered off without losing N+1, even at the highest
-peak of the stored history. A host powers itself off only if power.may_sleep is set there.`,
+peak of the stored history. A host powers itself off only if power.may_sleep is set there.` + agentlessHelp,
 		Example: "  headroom capacity\n  headroom capacity --check --json\n  headroom capacity --without hv1 --add-hosts 2 --host-like hv3\n" +
 			"  headroom capacity --add-vms 10 --vm-like web1 --growth 20",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.completeScenario(cmd.Flags(), args); err != nil {
 				return err
+			}
+			if isAgentless(cmd) {
+				return c.checkWithoutAgents(cmd)
 			}
 			endProgress := cli.ShowProgress(c.errOut, checkingCapacity)
 			all, err := c.useClient().CapacityIf(cmd.Context(), c.scenario)
@@ -75,7 +81,29 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
 	c.addScenarioFlags(cmd.Flags())
 	cmd.Args = c.hostMemory.allowUnit(cli.ExactArgs(0))
+	c.source.addFlags(cmd)
 	return cmd
+}
+
+// checkWithoutAgents fails --check for an uncertain verdict too.
+func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
+	r, err := c.source.assessCluster(cmd, agentless.Request{Scenario: c.scenario})
+	if err != nil {
+		return err
+	}
+	answer := struct {
+		api.Capacity
+		Agentless agentless.Findings `json:"agentless"`
+	}{r.Capacity, r.Findings}
+	doubts := historytext.ListDoubts(&r.Findings)
+	err = c.printResult(answer, func(w *tabwriter.Writer) {
+		writeCapacity(w, &r.Capacity, float64(c.idleWatts), c.verbose, doubts...)
+		writeLimits(w, historytext.ListAgentlessLimits(&r.Findings), historytext.DescribeNextStep(&r.Findings))
+	})
+	if err == nil && c.check && (!r.Capacity.Fits || len(doubts) > 0) {
+		return errChecksFailed
+	}
+	return err
 }
 
 // completeScenario checks the what-if flags. It refuses empty values that would be taken for a default.
@@ -123,11 +151,14 @@ const checkingCapacity = "Checking N+1, the runway and spare hosts"
 // shownReasons is how many VMs of one host or zone are explained if the list is long.
 const shownReasons = 2
 
-func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
+func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool, doubts ...string) {
 	if c.Scenario != nil {
 		cli.WriteRow(w, "What if: "+c.Scenario.String()+".")
 	}
 	cli.WriteRow(w, strings.TrimSpace(c.Summary()+"\n"+c.DescribeScarcest()))
+	for _, doubt := range doubts {
+		cli.WriteRow(w, doubt)
+	}
 	if len(c.Unplaced) > 0 { // the tables would leave them out
 		for i, vm := range c.Unplaced {
 			if verbose || i == 0 {

@@ -102,6 +102,7 @@ func newSweep(t *testing.T) *sweep {
 	t.Chdir(t.TempDir())
 	t.Setenv("PATH", t.TempDir())            // no command finds systemctl
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // for `cert operator --out=`
+	t.Setenv(tokenVariable, "")              // so --proxmox connects nowhere
 	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{"domain":"web1"},"values":[[%d,"0.5"]]}]}}`,
 			time.Now().Unix()-600)

@@ -12,6 +12,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/cmd/headroom/ui"
+	"headroom/internal/agentless"
 )
 
 // reportCmd says what headroom moved, or would have moved, and what came of it.
@@ -20,6 +21,7 @@ type reportCmd struct {
 	since     time.Duration
 	html      bool
 	idleWatts uint
+	source    agentlessFlags
 }
 
 // reportAnswer is what --json prints.
@@ -45,7 +47,7 @@ The benefit is an estimate. It compares the period with a placement in which eac
 stayed where it was at the start, or where an operator put it. Sizes need 7 days of
 history, and the runway 14. The report lists its assumptions, and the hosts that are missing.
 
-It adds which hosts could be powered off in the coming week, as "headroom capacity" does.`,
+It adds which hosts could be powered off in the coming week, as "headroom capacity" does.` + agentlessHelp,
 		Example: "  headroom report --since 7d\n  headroom report --html > report.html",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,6 +56,9 @@ It adds which hosts could be powered off in the coming week, as "headroom capaci
 			}
 			if c.html && c.json {
 				return fmt.Errorf("%w: choose --html or --json", cli.ErrUsage)
+			}
+			if isAgentless(cmd) {
+				return c.reportWithoutAgents(cmd)
 			}
 			endProgress := cli.ShowProgress(c.errOut, "Reading the history of all hosts")
 			r, err := c.useClient().ClusterReport(cmd.Context(), c.since)
@@ -71,13 +76,33 @@ It adds which hosts could be powered off in the coming week, as "headroom capaci
 			if c.html {
 				return ui.WriteReportWithCapacity(c.out, &r, &capacity, advice)
 			}
-			return c.printResult(reportAnswer{r, capacity.Surplus, capacity.Runway}, func(w *tabwriter.Writer) { reportTable(w, &r, capacity.Runway, advice) })
+			return c.printResult(reportAnswer{r, capacity.Surplus, capacity.Runway}, func(w *tabwriter.Writer) {
+				writeReport(w, historytext.NewReportWithRunway(&r, capacity.Runway, reportRows), advice)
+			})
 		},
 	}
 	cli.AddDuration(cmd.Flags(), &c.since, "since", 30*units.Day, "look back for this `time`, such as 12h or 30d")
 	cmd.Flags().BoolVar(&c.html, "html", false, "print a page for a web browser, which can also be printed on paper")
 	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
+	c.source.addFlags(cmd)
 	return cmd
+}
+
+func (c *reportCmd) reportWithoutAgents(cmd *cobra.Command) error {
+	r, err := c.source.assessCluster(cmd, agentless.Request{ReportPeriod: c.since})
+	if err != nil {
+		return err
+	}
+	advice := historytext.DescribeSpareHosts(&r.Capacity, float64(c.idleWatts))
+	if c.html {
+		return ui.WriteAgentlessReport(c.out, r, advice)
+	}
+	answer := struct {
+		reportAnswer
+		Capacity  api.Capacity       `json:"capacity"`
+		Agentless agentless.Findings `json:"agentless"`
+	}{reportAnswer{r.Report, r.Capacity.Surplus, r.Capacity.Runway}, r.Capacity, r.Findings}
+	return c.printResult(answer, func(w *tabwriter.Writer) { writeReport(w, historytext.NewAgentlessReport(r, reportRows), advice) })
 }
 
 // adviseOnSurplus says which hosts could be off, or why that is not known. err is that of asking for the capacity.
@@ -96,13 +121,19 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 	return append(c.ExplainSurplus(idleWatts), c.Explain()...)
 }
 
-func reportTable(w *tabwriter.Writer, r *api.ClusterReport, runway *api.Runway, advice []string) {
-	report := historytext.NewReportWithRunway(r, runway, reportRows)
+func writeReport(w *tabwriter.Writer, report historytext.Report, advice []string) {
 	cli.WriteRow(w, report.Title+"\n")
 	writeLines(w, append(report.Findings, advice...))
 	writeTables(w, report.Tables...)
+	writeLimits(w, report.Limits, report.NextStep)
+}
+
+func writeLimits(w *tabwriter.Writer, limits []string, nextStep string) {
 	cli.WriteRow(w, "\nAssumptions and limits:")
-	for _, text := range report.Limits {
+	for _, text := range limits {
 		cli.WriteRow(w, "  "+text)
+	}
+	if nextStep != "" {
+		cli.WriteRow(w, "\nNext step: "+nextStep)
 	}
 }

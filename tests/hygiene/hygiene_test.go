@@ -108,12 +108,12 @@ var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
 	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts + "actions", commandParts + "top",
 		"headroom/agent/units", commandParts + "text/historytext", commandParts + "allhosts", "headroom/internal/approval", "headroom/internal/natural",
-		"headroom/internal/storagetext"},
+		"headroom/internal/storagetext", "headroom/internal/agentless"},
 	"internal/rolling": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/natural",
 		"headroom/mesh/bounded", "headroom/mesh/durable"},
 	"internal/approval": {"headroom/agent/api", "headroom/agent/names"},
 	"cmd/headroom/internal/text/historytext": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext",
-		"headroom/internal/approval"},
+		"headroom/internal/approval", "headroom/internal/agentless", "headroom/internal/storagetext"},
 	"cmd/headroom/internal/top": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts +
 		"actions"},
 	"cmd/headroom/internal/text/clustertext": {"headroom/agent/api", commandParts + "text/display", commandParts + "actions"},

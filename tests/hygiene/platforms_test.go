@@ -25,8 +25,8 @@ var libvirtUsers = []string{drivers + "/libvirt", "agent/hypervisor", "agent/mig
 	openerFile, "agent/simulation.go", "agent/socket/images.go", "cmd/headroom/hook.go",
 	"cmd/headroom/internal/doctor/libvirt.go", "cmd/headroom/internal/doctor/peers.go"}
 
-// readersOfExports read the files that managers export, on any platform.
-var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/internal/recorded/source.go"}
+// readersOfExports read the files that managers export, or their API, on any platform.
+var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/internal/recorded/source.go", "cmd/headroom/agentless.go"}
 
 // TestPlatformsStayInTheirDrivers checks imports, names and texts. Comments may name a platform.
 func TestPlatformsStayInTheirDrivers(t *testing.T) {

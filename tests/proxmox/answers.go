@@ -173,7 +173,7 @@ func (c *Cluster) listGuests(r *request) (any, error) {
 		if r.FormValue("full") == "1" {
 			out = append(out, describeFully(g))
 		} else {
-			out = append(out, describeGuest(g))
+			out = append(out, c.addMemoryUse(describeGuest(g), g))
 		}
 	}
 	return out, nil
@@ -182,35 +182,6 @@ func (c *Cluster) listGuests(r *request) (any, error) {
 func (c *Cluster) getGuest(r *request) (any, error) {
 	out := describeFully(r.guest)
 	out["ha"] = object{"managed": toNumber(r.guest.haState != "")}
-	return out, nil
-}
-
-// rrdFrame is the step, in seconds, and the number of rows of a timeframe.
-type rrdFrame struct{ step, rows int64 }
-
-// rrdFrames are by version (create_rrd_data in pve-cluster 9.1.6, PVE/RRD.pm).
-var rrdFrames = map[int]map[string]rrdFrame{
-	8: {"hour": {60, 60}, "day": {1800, 70}, "week": {10800, 70}, "month": {43200, 70}},
-	9: {"hour": {60, 60}, "day": {60, 1440}, "week": {1800, 336}, "month": {1800, 1440}},
-}
-
-func (c *Cluster) getRRD(r *request) (any, error) {
-	g, frame := r.guest, rrdFrames[c.version][r.FormValue("timeframe")]
-	if c.rrdAge > 0 && frame.step > 0 {
-		frame.rows = min(frame.rows, int64(c.rrdAge.Seconds())/frame.step)
-	}
-	out := []object{}
-	for i := frame.rows; i > 0; i-- {
-		row := object{"time": (time.Now().Unix()/frame.step - i + 1) * frame.step}
-		if out = append(out, row); g.meanCPU == 0 {
-			continue
-		}
-		maps.Copy(row, object{"cpu": g.meanCPU, "maxcpu": g.cores, "mem": g.usedMiB << 20, "maxmem": g.memoryMiB << 20,
-			"netin": 1000.5, "netout": 20, "diskread": 0, "diskwrite": 4096})
-		if c.version >= 9 && !g.isContainer {
-			row["memhost"] = g.usedMiB << 20
-		}
-	}
 	return out, nil
 }
 

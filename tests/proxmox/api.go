@@ -41,6 +41,11 @@ var methods = []method{
 	{"GET /version", "", func(c *Cluster, _ *request) (any, error) {
 		return object{"version": fmt.Sprint(c.version, ".0.0-stand-in")}, nil
 	}},
+	{"GET /access/permissions", "", (*Cluster).listPermissions},
+	{"GET /nodes/{node}/status", "Sys.Audit", (*Cluster).getNodeStatus},
+	{"GET /nodes/{node}/rrddata", "Sys.Audit", (*Cluster).getNodeRRD},
+	{"GET /nodes/{node}/network", "", (*Cluster).listBridges},
+	{"GET /nodes/{node}/storage/{storage}/rrddata", "Datastore.Audit", (*Cluster).getStorageRRD},
 	{"GET /cluster/status", "Sys.Audit", (*Cluster).getStatus},
 	{"GET /cluster/config/nodes", "Sys.Audit", (*Cluster).listVoters},
 	{"GET /cluster/config/qdevice", "Sys.Audit", (*Cluster).getQDevice},
@@ -109,7 +114,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 			c.schemaErrors = append(c.schemaErrors, fmt.Sprintf("%s %s: %v", r.Method, r.URL, err))
 		}
 	})
-	if c.Agents != nil { // virtual time would stand still, because the driver waits with a mutex held
+	if c.Agents != nil || c.hasLatency { // virtual time would stand still, because the driver waits with a mutex held
 		time.Sleep(delay + answerTimes[m.pattern])
 	}
 	status, body := http.StatusOK, []byte(nil)
@@ -118,6 +123,10 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 			return
 		}
 		data, err := c.answer(r, m)
+		if encoded, ok := data.(encodedReply); ok {
+			body = encoded
+			return
+		}
 		reply := object{"data": data}
 		if no, ok := errors.AsType[*refusal](err); ok {
 			status, reply["message"] = no.status, no.message+"\n"
@@ -145,6 +154,9 @@ func (c *Cluster) answer(r *request, m method) (any, error) {
 	vmid := r.PathValue("vmid")
 	if m.right != "" && !slices.Contains(c.rights, m.right) {
 		return nil, &refusal{http.StatusForbidden, fmt.Sprintf("Permission check failed (%s, %s)", strings.TrimSuffix("/vms/"+vmid, "vms/"), m.right)}
+	}
+	if c.hardware[r.PathValue("node")].isUnreachable {
+		return nil, &refusal{595, "Connection refused"}
 	}
 	if vmid != "" {
 		n, _ := strconv.Atoi(vmid)

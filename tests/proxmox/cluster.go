@@ -98,6 +98,12 @@ type state struct {
 	backupRuns []*backupRun
 	// moreStorages are configurations, such as zfsStorage, besides those that every cluster has.
 	moreStorages []object
+	// storageGrowth is theirs in the RRD, in bytes a day.
+	storageGrowth int64
+	// hardware is by node. Only an assessment asks for it.
+	hardware map[string]hardware
+	// hasLatency applies answerTimes without a lab too.
+	hasLatency bool
 	// requests counts the requests to migrate that came with the token, and coldMigrations those of a stopped guest.
 	requests, coldMigrations int
 }
@@ -105,7 +111,7 @@ type state struct {
 func newState() state {
 	return state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]*guest{}, version: 9,
 		offline: map[string]bool{}, leftovers: map[volume]bool{}, ha: haManager{isRunning: true, requests: map[string]bool{}},
-		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}, freeSpace: storageSize}
+		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}, freeSpace: storageSize, hardware: map[string]hardware{}}
 }
 
 type volume struct{ node, id string }

@@ -44,6 +44,11 @@ type guest struct {
 	jobs                  map[string]*replicaJob // by node; see findJob
 	// meanCPU is what the RRD has of the last month, as a share of its CPU; 0: nothing.
 	meanCPU float64
+	// The RRD varies by dailySwing of that mean, has peakCPU as its maximum, and is empty before createdAt.
+	dailySwing, peakCPU float64
+	createdAt           time.Time
+	// hasPredecessor means that an equal guest ran on its node until then.
+	hasPredecessor bool
 }
 
 // machines run the guests.

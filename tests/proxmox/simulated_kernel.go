@@ -23,6 +23,8 @@ type kernel struct {
 	t         *testing.T
 	root      string
 	memoryMiB int
+	// zfsCacheMiB is set before the agent starts.
+	zfsCacheMiB int
 
 	mu        sync.Mutex // guards all below; taken after Cluster.mu
 	processes map[int]*simulatedProcess
@@ -143,14 +145,19 @@ func (k *kernel) advance() {
 func (k *kernel) Status() (host.Status, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	free := k.memoryMiB - judge.OwnMiB
+	free := k.memoryMiB - judge.OwnMiB - k.zfsCacheMiB
 	for _, p := range k.processes {
 		free -= p.usedMiB
 	}
-	return host.Status{
+	status := host.Status{
 		CPU:    host.CPU{Online: judge.NodeCores, Threads: judge.NodeCores, Cores: judge.NodeCores, Busy: k.busy},
 		Memory: host.Memory{TotalMiB: float64(k.memoryMiB), CapacityMiB: float64(k.memoryMiB), AvailableMiB: float64(max(0, free))},
-	}, nil
+	}
+	if k.zfsCacheMiB > 0 {
+		const watermarkMiB = 64 // part of arc_sys_free, which no API shows
+		status.Memory.ZFSCacheMiB, status.Memory.ZFSKeptMiB = float64(k.zfsCacheMiB), float64(k.memoryMiB/16+watermarkMiB)
+	}
+	return status, nil
 }
 
 // The other methods implement agent.Sampler.

@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/agentless"
 )
 
 // reportBody is what the page of a report shows.
@@ -32,8 +33,13 @@ func newReportBody(r *api.ClusterReport, capacity *api.Capacity) reportBody {
 		r = new(*r)
 		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p api.HealthProblem) bool { return p.Code == "n_plus_1_lost" })
 	}
-	body := reportBody{Report: historytext.NewReportWithRunway(r, capacity.Runway, reportPageRows), Summary: newReportSummary(r, capacity)}
-	inSummary := slices.Concat(body.Benefit, body.Risks, body.Summary.Runway.Sentences)
+	return joinSummary(historytext.NewReportWithRunway(r, capacity.Runway, reportPageRows), newReportSummary(r, capacity))
+}
+
+// joinSummary removes the findings that the summary shows.
+func joinSummary(report historytext.Report, summary reportSummary) reportBody {
+	body := reportBody{Report: report, Summary: summary}
+	inSummary := slices.Concat(body.Benefit, body.Risks, summary.Runway.Sentences, []string{summary.Failover})
 	body.Findings = slices.DeleteFunc(body.Findings, func(finding string) bool { return slices.Contains(inSummary, finding) })
 	return body
 }
@@ -49,6 +55,15 @@ func WriteReportWithAdvice(w io.Writer, r *api.ClusterReport, advice []string) e
 
 // WriteReportWithCapacity is WriteReportWithAdvice with N+1 and the runway. A zero capacity is shown as unknown.
 func WriteReportWithCapacity(w io.Writer, r *api.ClusterReport, capacity *api.Capacity, advice []string) error {
+	return writeReportFile(w, newReportBody(r, capacity), advice)
+}
+
+// WriteAgentlessReport is WriteReportWithCapacity for an assessment without agents, whose type is internal.
+func WriteAgentlessReport(w io.Writer, r *agentless.Result, advice []string) error {
+	return writeReportFile(w, joinSummary(historytext.NewAgentlessReport(r, reportPageRows), newReportSummary(&r.Report, &r.Capacity)), advice)
+}
+
+func writeReportFile(w io.Writer, body reportBody, advice []string) error {
 	style, err := files.ReadFile("pages/style.css")
 	if err != nil {
 		return fmt.Errorf("style of the report: %w", err)
@@ -59,7 +74,6 @@ func WriteReportWithCapacity(w io.Writer, r *api.ClusterReport, capacity *api.Ca
 	if err != nil {
 		return fmt.Errorf("page of the report: %w", err)
 	}
-	body := newReportBody(r, capacity)
 	body.Style, body.Findings = template.CSS(style), append(body.Findings, advice...)
 	if err := t.Execute(w, body); err != nil {
 		return fmt.Errorf("write the report: %w", err)

@@ -70,7 +70,7 @@ type Service struct {
 	readers work.Semaphore
 }
 
-// New returns a Service. Other hosts get no answer before Run.
+// New returns a Service. Other hosts get no answer before Serve or Run.
 func New(o Options) (*Service, error) {
 	if o.Mesh != nil {
 		o.Mesh = hostcall.Compressed{Transport: o.Mesh}
@@ -82,8 +82,8 @@ func New(o Options) (*Service, error) {
 		catalog: catalog, readers: make(work.Semaphore, maxReaders)}, err
 }
 
-// Run keeps the catalog and the caches current until ctx ends.
-func (s *Service) Run(ctx context.Context) error {
+// Serve begins to answer other hosts.
+func (s *Service) Serve() {
 	findMethod.registerWith(s)
 	seriesMethod.registerWith(s)
 	contentionMethod.registerWith(s)
@@ -94,6 +94,11 @@ func (s *Service) Run(ctx context.Context) error {
 	loadMethod.registerWith(s)
 	levelsMethod.registerWith(s)
 	displacedMethod.registerWith(s)
+}
+
+// Run calls Serve, and keeps the catalog and the caches current until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	s.Serve()
 	var warming sync.WaitGroup
 	warming.Go(func() {
 		for pause := catalogInterval; driver.Sleep(ctx, pause); pause = units.Day {

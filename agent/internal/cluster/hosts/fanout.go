@@ -19,7 +19,17 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// maxConcurrent limits the requests of one AskAll.
 	maxConcurrent = 128
+	// These replace both after MarkInProcess.
+	inProcessTimeout = 10 * time.Minute
+	maxInProcess     = 2
 )
+
+type inProcessKey struct{}
+
+// MarkInProcess tells AskAll that all hosts share the CPUs and the memory of this process, and must take turns.
+func MarkInProcess(ctx context.Context) context.Context {
+	return context.WithValue(ctx, inProcessKey{}, true)
+}
 
 // Reply is one host's answer, or the reason why it is missing.
 type Reply[Answer any] struct {
@@ -42,11 +52,15 @@ type Replies[Answer any] []Reply[Answer]
 // AskAll calls ask concurrently for each host that can answer, and returns the replies in the order of the hosts.
 // The timeout applies to all of them together. ask must return when its context ends.
 func AskAll[Answer any](ctx context.Context, targets []Host, timeout time.Duration, ask func(context.Context, Host) (Answer, error)) Replies[Answer] {
+	limit := maxConcurrent
+	if ctx.Value(inProcessKey{}) != nil {
+		limit, timeout = maxInProcess, inProcessTimeout
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	replies := make(Replies[Answer], len(targets))
 	var calls errgroup.Group
-	calls.SetLimit(maxConcurrent)
+	calls.SetLimit(limit)
 	for i, h := range targets {
 		reply := &replies[i]
 		reply.Host = h

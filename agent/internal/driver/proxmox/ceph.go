@@ -18,8 +18,13 @@ import (
 // cephAPI asks the Ceph cluster that Proxmox VE manages. Sys.Audit suffices for all its requests.
 type cephAPI struct{ m *Manager }
 
-// CephSource implements cephstate.Provider.
-func (m *Manager) CephSource() cephstate.Source { return cephAPI{m} }
+// CephSource implements cephstate.Provider. An assessment watches nothing.
+func (m *Manager) CephSource() cephstate.Source {
+	if m.isRemote() {
+		return nil
+	}
+	return cephAPI{m}
+}
 
 // getFromCeph is getFromAPI with the errors of cephstate. The API tells them apart only by their text.
 func getFromCeph[T any](ctx context.Context, m *Manager, path string) (T, error) {

@@ -3,6 +3,8 @@
 //
 // Data that needs one call per VM is read in the background (details.go): at once for a VM that is new, and then
 // slowly, so that the idle request rate does not depend on the number of VMs.
+//
+// For an assessment, ReadRemote reads all nodes once from another machine (remote_*.go and machine.go).
 package proxmox
 
 import (
@@ -64,6 +66,8 @@ type Manager struct {
 	// root is "/", but in tests.
 	root string
 	host *managed.Host
+	// remote replaces the three in an assessment, and is otherwise nil.
+	remote *remoteNode
 
 	cluster       rest.Cache[cluster]
 	voters        rest.Cache[voters]
@@ -97,10 +101,13 @@ func New() *Manager {
 	m := &Manager{root: "/", host: managed.NewHost(), details: map[string]details{}, locks: map[word]lock{}, logs: map[word]taskLog{}}
 	m.client = rest.Client{URL: address + "/api2/json", Transport: &http.Transport{
 		DialTLSContext:  m.dialProxy,
-		IdleConnTimeout: 4 * time.Second, // pveproxy closes a connection after five
+		IdleConnTimeout: idleTimeout,
 	}}
 	return m
 }
+
+// idleTimeout is below the five seconds after which pveproxy closes a connection.
+const idleTimeout = 4 * time.Second
 
 // proxyUser is the ID of www-data, as which pveproxy runs. It is the same on every Debian.
 const proxyUser = 33
@@ -157,21 +164,40 @@ func (m *Manager) readToken() (string, error) {
 	if s, err := os.Stat(path); err == nil && s.Mode().Perm()&0o007 != 0 {
 		return "", fmt.Errorf("%w: every user may read %s: run chmod o= on it", errToken, tokenFile)
 	}
-	token := strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), "PVEAPIToken=")
-	if !tokenForm.MatchString(token) {
+	token, isValid := parseToken(string(text))
+	if !isValid {
 		return "", fmt.Errorf("%w: %s must have one line, USER@REALM!NAME=SECRET", errToken, tokenFile)
 	}
 	return token, nil
 }
 
 // callAPI sends a request, and returns what its answer has under "data".
-func callAPI[T any](ctx context.Context, m *Manager, method, path string, form url.Values) (T, error) {
+func callAPI[T any](ctx context.Context, m *Manager, method, path string, form url.Values) (none T, _ error) {
+	answer, err := m.sendRequest(ctx, method, path, form)
+	if err != nil {
+		return none, err
+	}
+	return decodeData[T](path, answer.Body)
+}
+
+func decodeData[T any](path string, body []byte) (T, error) {
 	var reply struct {
 		Data T `json:"data"`
 	}
+	if err := json.Unmarshal(body, &reply); err != nil {
+		return reply.Data, fmt.Errorf("the answer of Proxmox VE to %s is not understood: %w", path, err)
+	}
+	return reply.Data, nil
+}
+
+// sendRequest returns an error for any status but 200.
+func (m *Manager) sendRequest(ctx context.Context, method, path string, form url.Values) (rest.Answer, error) {
+	if m.isRemote() {
+		return m.remote.reader.sendRequest(ctx, method, path)
+	}
 	token, err := m.readToken()
 	if err != nil {
-		return reply.Data, err
+		return rest.Answer{}, err
 	}
 	header := http.Header{"Authorization": {"PVEAPIToken=" + token}}
 	if method == http.MethodPost {
@@ -179,24 +205,21 @@ func callAPI[T any](ctx context.Context, m *Manager, method, path string, form u
 	}
 	answer, err := m.client.Call(ctx, method, path, header, form.Encode())
 	if err != nil {
-		return reply.Data, fmt.Errorf("the API of Proxmox VE does not answer: %w; "+
+		return rest.Answer{}, fmt.Errorf("the API of Proxmox VE does not answer: %w; "+
 			"see systemctl status pveproxy; /etc/default/pveproxy must allow 127.0.0.1", err)
 	}
 	if answer.Status != http.StatusOK {
-		return reply.Data, newError(answer)
+		return rest.Answer{}, newError(answer)
 	}
-	if err := json.Unmarshal(answer.Body, &reply); err != nil {
-		return reply.Data, fmt.Errorf("the answer of Proxmox VE to %s is not understood: %w", path, err)
-	}
-	return reply.Data, nil
+	return answer, nil
 }
 
 func getFromAPI[T any](ctx context.Context, m *Manager, path string) (T, error) {
 	return callAPI[T](ctx, m, http.MethodGet, path, nil)
 }
 
-// newError returns why a request was refused. Older versions say it only in the status line.
-func newError(a rest.Answer) error {
+// readReason returns why a request was refused. Older versions say it only in the status line.
+func readReason(a rest.Answer) string {
 	var body struct {
 		Message string            `json:"message"`
 		Errors  map[string]string `json:"errors"`
@@ -206,6 +229,11 @@ func newError(a rest.Answer) error {
 	for _, name := range slices.Sorted(maps.Keys(body.Errors)) {
 		text += " " + name + ": " + body.Errors[name]
 	}
+	return text
+}
+
+func newError(a rest.Answer) error {
+	text := readReason(a)
 	switch a.Status {
 	case http.StatusUnauthorized:
 		text = "Proxmox VE does not know the token in " + tokenFile + ", or it has expired"

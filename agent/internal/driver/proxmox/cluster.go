@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"regexp"
@@ -115,6 +114,9 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 				c.online[string(e.Name)] = e.Online != 0
 			}
 		}
+		if m.isRemote() {
+			c.node = cmp.Or(m.remote.Name, c.node)
+		}
 		if c.node == "" {
 			return c, errors.New("the cluster's status does not name this node: see pvecm status")
 		}
@@ -178,7 +180,9 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	}
 	o, err := m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) {
 		o, err := getFromAPI[options](ctx, m, "/cluster/options")
-		o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
+		if !m.isRemote() {
+			o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
+		}
 		return o, err
 	})
 	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: m.host.CPU.Model, CopySpeed: o.copySpeed, CopyLimit: o.copyLimit()}
@@ -188,12 +192,15 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if err == nil {
 		err = m.addVotes(ctx, &c, &info)
 	}
-	for _, name := range listInterfaces() {
+	for _, name := range m.listInterfaces() {
 		if !guestInterface.MatchString(name) {
 			info.Networks = append(info.Networks, name)
 		}
 	}
 	info.Maintenance, info.WhyStaysOn = c.ha.whyClosed(c.node), cmp.Or(c.whyStaysOn(), m.whyBackupsNeedNode(&c))
+	if m.isRemote() {
+		info.WhyStaysOn = cmp.Or(m.remote.whyStaysOn, info.WhyStaysOn)
+	}
 	info.DrainAdvice = c.ha.adviseDrain(c.node)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
@@ -215,15 +222,6 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 
 // guestInterface matches the interfaces that Proxmox VE makes for one guest.
 var guestInterface = regexp.MustCompile(`^(tap|veth|fwbr|fwpr|fwln)\d+[ip]\d+$`)
-
-func listInterfaces() []string {
-	all, _ := net.Interfaces() // without them no VM's traffic is measured, and none that has a network comes
-	names := make([]string, len(all))
-	for i := range all {
-		names[i] = all[i].Name
-	}
-	return names
-}
 
 // claimRefusal says that the node in Place must not get the VM, and in Value why.
 const claimRefusal = "refusal"

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"headroom/agent/internal/driver/local"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 )
@@ -50,7 +49,7 @@ func (m *Manager) fetchContainers(ctx context.Context, node string) ([]guest, er
 // fetched seldom unless their sockets show a change, and the last one serves if it fails. A container that is missing
 // from it remains among the other guests.
 func (m *Manager) listContainers(ctx context.Context, node string) []guest {
-	found, _ := local.FindGuests(filepath.Join(m.root, "proc")) // HostInfo reports the error
+	found, _ := m.findRunningGuests() // HostInfo reports the error
 	isRunning := map[word]bool{}
 	for _, g := range found {
 		if g.Kind == platform.GuestContainer {
@@ -119,7 +118,7 @@ func (m *Manager) lookupContainer(ctx context.Context, list listing, id string) 
 	if err != nil {
 		return platform.Domain{}, false, err
 	}
-	return m.newContainerDomain(&c, &g, nameGuests(list.listActive()), listInterfaces()), true, nil
+	return m.newContainerDomain(&c, &g, nameGuests(list.listActive()), m.listInterfaces()), true, nil
 }
 
 func (m *Manager) newContainerDomain(c *cluster, g *guest, names map[string]string, interfaces []string) platform.Domain {

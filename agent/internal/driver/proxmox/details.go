@@ -42,6 +42,8 @@ type details struct {
 	// problem is why they could not be read. isForbidden says that the token may not migrate the VM.
 	problem     string
 	isForbidden bool
+	// isInferred says that check comes from the configuration, as it does then and in an assessment.
+	isInferred bool
 	// hiddenStorage has a disk of such a VM, and may be local.
 	hiddenStorage string
 	// isOutdated makes Run read them again at once.
@@ -132,7 +134,7 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (details, error) {
 	d := details{read: time.Now()}
 	var err error
-	if d.config, err = m.fetchConfig(ctx, node, reference); err == nil {
+	if d.config, err = m.fetchConfig(ctx, node, reference); err == nil && !m.isRemote() {
 		d.check, err = m.fetchPrecondition(ctx, node, reference)
 		if d.isForbidden = rest.StatusOf(err) == http.StatusForbidden; d.isForbidden {
 			err = nil
@@ -144,7 +146,10 @@ func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (det
 	if err != nil {
 		d.problem = err.Error()
 	}
-	if d.isForbidden && !isContainer(reference) {
+	if d.isInferred = d.isForbidden || m.isRemote(); d.isInferred {
+		d.check.NotAllowed = m.inferMissingStorages(ctx, d.listStorages())
+	}
+	if d.isInferred && !isContainer(reference) {
 		d.check.LocalDisks, d.hiddenStorage = m.inferLocalDisks(ctx, d.config)
 	}
 	d.hostUse = m.inspectSettings(reference, &d)
@@ -202,7 +207,7 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 		if key == "affinity" || strings.HasPrefix(key, "numa") && findProperty(string(d.config[key]), "hostnodes") != "" {
 			dom.Block(fmt.Sprintf("its setting %s binds it to CPUs or memory of this node: remove that, and restart it", key))
 		}
-		if d.isForbidden && deviceKey.MatchString(key) && !strings.Contains(string(d.config[key]), "spice") {
+		if d.isInferred && deviceKey.MatchString(key) && !strings.Contains(string(d.config[key]), "spice") {
 			dom.Block("it uses devices of this node: " + key)
 		}
 	}
@@ -230,6 +235,8 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 		}
 	}
 }
+
+const offerDiskFlag = "use --with-disks"
 
 var (
 	cloudInitVolume = regexp.MustCompile(`vm-\d+-cloudinit`)
@@ -273,7 +280,7 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	if len(dom.Disks) > 0 {
 		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source)
 		if !dom.Metadata.MovesDisks {
-			dom.LocalDisks += ": use --with-disks, or to copy it with each migration, give the VM the tag " + tagPrefix + "disks.move"
+			dom.LocalDisks += ": " + offerDiskFlag + ", or to copy it with each migration, give the VM the tag " + tagPrefix + "disks.move"
 		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/internal/driver/local"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/safety"
@@ -38,6 +37,7 @@ type guest struct {
 	CPUs       number `json:"cpus"`
 	Memory     number `json:"maxmem"` // bytes
 	UsedMemory number `json:"mem"`
+	HostMemory number `json:"memhost"` // of a VM, since version 9
 	Lock       string `json:"lock"`
 	Tags       word   `json:"tags"`
 	IsTemplate number `json:"template"`
@@ -106,7 +106,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		all, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/qemu")
 		slices.SortFunc(all, func(a, b guest) int { return cmp.Compare(a.VMID, b.VMID) })
 		for _, g := range all {
-			if g.PID > 0 && m.readProcess(&g) {
+			if g.PID > 0 && m.inspectVM(&g) {
 				l.running = append(l.running, g)
 			} else {
 				l.stopped = append(l.stopped, g)
@@ -124,7 +124,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	}
 	m.refreshProtection(ctx, scheduleAge)
 	guests := list.running
-	names, interfaces := nameGuests(guests), listInterfaces()
+	names, interfaces := nameGuests(guests), m.listInterfaces()
 	out := make([]platform.Domain, len(guests))
 	for i := range guests {
 		out[i] = m.newDomain(&c, &guests[i], names, interfaces)
@@ -139,7 +139,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 // listOtherGuests returns the guests of this node beside the VMs that ran at the last list.
 func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err error) {
 	list, _ := m.list.Last()
-	found, err := local.FindGuests(filepath.Join(m.root, "proc"))
+	found, err := m.findRunningGuests()
 	running, names := map[word]bool{}, nameGuests(list.listActive())
 	for _, g := range found {
 		vmid := word(g.Name)
@@ -227,7 +227,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	}
 	c, _ := m.cluster.Last()
 	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, string(guests[i].VMID))+"/status/current")
-	if isNotHere(err) || err == nil && (g.PID <= 0 || !m.readProcess(&g) || g.id != id) {
+	if isNotHere(err) || err == nil && (g.PID <= 0 || !m.inspectVM(&g) || g.id != id) {
 		return platform.Domain{}, false, nil
 	}
 	if err == nil && g.Lock == "" && time.Since(m.detailsOf(id).read) > freshDetails {
@@ -238,7 +238,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	}
 	g.Memory = guests[i].Memory // as configured, not as QEMU has it
 	g.ranBeforeBackup = guests[i].ranBeforeBackup
-	return m.newDomain(&c, &g, nameGuests(guests), listInterfaces()), true, nil
+	return m.newDomain(&c, &g, nameGuests(guests), m.listInterfaces()), true, nil
 }
 
 // isNotHere reports whether a node has said that it has no such guest.

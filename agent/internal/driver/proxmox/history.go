@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
-	"headroom/agent/internal/driver/rest"
 	"headroom/agent/units"
 )
 
@@ -28,7 +26,15 @@ type row struct {
 	DiskWrite *number `json:"diskwrite"`
 	NetIn     *number `json:"netin"`
 	NetOut    *number `json:"netout"`
+	MaxMemory *number `json:"maxmem"`
+	// A node has NodeMemory, and since version 9 ZFSCache. The others are of a storage.
+	NodeMemory *number `json:"memused"`
+	ZFSCache   *number `json:"arcsize"`
+	UsedSpace  *number `json:"used"`
+	TotalSpace *number `json:"total"`
 }
+
+const weekOfPeaks = "cf=MAX&timeframe=week"
 
 // importHistory gives a guest that is new to headroom the month that Proxmox VE has kept of it. It makes two calls,
 // and two more for a container.
@@ -39,7 +45,7 @@ func (m *Manager) importHistory(ctx context.Context, a driver.Agent, node string
 	}
 	var peaks []row
 	if g.isContainer {
-		if peaks, err = m.fetchRows(ctx, node, g, "cf=MAX&timeframe=week", created); err != nil {
+		if peaks, err = m.fetchRows(ctx, node, g, weekOfPeaks, created); err != nil {
 			return err
 		}
 	}
@@ -56,13 +62,17 @@ func (m *Manager) importHistory(ctx context.Context, a driver.Agent, node string
 			a.Logger.Warn("the history that Proxmox VE has kept of a VM is not imported", "vm", g.Name, "err", err)
 		}
 	}
+	m.noteHistory(g.id, findPeak(peaks))
+	return nil
+}
+
+func (m *Manager) noteHistory(id string, peak memoryPeak) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := m.details[g.id]
+	d := m.details[id]
 	d.hasHistory = true
-	d.peak = findPeak(peaks)
-	m.details[g.id] = d
-	return nil
+	d.peak = peak
+	m.details[id] = d
 }
 
 // replacingTasks are the types of the tasks after which a vmid belongs to another container.
@@ -86,10 +96,7 @@ func (m *Manager) findCreation(ctx context.Context, node string, g *guest) (crea
 
 // fetchRows returns the rows that end after a time.
 func (m *Manager) fetchRows(ctx context.Context, node string, g *guest, query string, since number) ([]row, error) {
-	rows, err := getFromAPI[[]row](ctx, m, guestPath(node, g.reference())+"/rrddata?"+query)
-	if rest.StatusOf(err) == http.StatusInternalServerError { // it has none, and would say so again
-		return nil, nil
-	}
+	rows, err := m.fetchStatistics(ctx, guestPath(node, g.reference()), query)
 	for i := 0; g.isContainer && i < len(rows); i++ {
 		rows[i].Memory = rows[i].Used
 	}

@@ -38,6 +38,21 @@ func (m *Manager) inferLocalDisks(ctx context.Context, config map[string]word) (
 	return disks, hiddenStorage
 }
 
+// inferMissingStorages returns the other nodes on which some of a guest's storages are not enabled.
+func (m *Manager) inferMissingStorages(ctx context.Context, storages []string) map[string]nodeProblems {
+	c, _ := m.cluster.Last()
+	problems := map[string]nodeProblems{}
+	for _, name := range storages {
+		s, isVisible := m.findStorage(ctx, name)
+		for node := range c.online {
+			if isVisible && node != c.node && !s.isConfiguredOn(node) {
+				problems[node] = nodeProblems{Storages: append(problems[node].Storages, s.Name)}
+			}
+		}
+	}
+	return problems
+}
+
 func toSwitch(isOn bool) number {
 	if isOn {
 		return 1

@@ -112,7 +112,7 @@ func (m *Manager) newOfflineDomain(c *cluster, g *guest, d details) platform.Dom
 	c.applyHA(&dom, written)
 	managed.ReadRules(&dom, written)
 	m.applyProtection(c, &dom, g, d)
-	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" {
+	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" && !m.isRemote() {
 		dom.LocalDisks = fmt.Sprintf("the token cannot see whether its storage %s is shared: "+
 			"use --with-disks, or give the token Datastore.Audit", d.volumes.unknownStorage)
 	}

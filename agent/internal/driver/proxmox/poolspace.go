@@ -78,13 +78,23 @@ func (m *Manager) addLocalFacts(ctx context.Context, pool *platform.StoragePool,
 	switch {
 	case config.Type == "zfspool":
 		pool.Key = "zfs:" + string(config.Pool)
-		pool.Devices = m.locator.LocateDataset(string(config.Pool)).Devices
 	case config.VolumeGroup != "":
 		pool.Key = "lvm:" + string(config.VolumeGroup+"/"+config.ThinPool)
-		pool.Devices = m.locator.LocateVolumeGroup(string(config.VolumeGroup), string(config.ThinPool)).Devices
 		if config.ThinPool != "" {
 			m.addMetadata(ctx, pool, config)
 		}
+	}
+	if !m.isRemote() {
+		m.locatePool(pool, config)
+	}
+}
+
+func (m *Manager) locatePool(pool *platform.StoragePool, config *storage) {
+	switch {
+	case config.Type == "zfspool":
+		pool.Devices = m.locator.LocateDataset(string(config.Pool)).Devices
+	case config.VolumeGroup != "":
+		pool.Devices = m.locator.LocateVolumeGroup(string(config.VolumeGroup), string(config.ThinPool)).Devices
 	case config.Path != "":
 		dir := filepath.Join(config.Path, cmp.Or(findOption(config.Directories, "images"), "images"))
 		pool.Key = m.locator.FindFileSystem(dir).Key

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -95,6 +96,9 @@ func (m *Manager) describeProtection(c *cluster, vmid word) safety.Protection {
 func (m *Manager) applyProtection(c *cluster, dom *platform.Domain, g *guest, d details) {
 	p := m.describeProtection(c, g.VMID)
 	d.addToDomain(dom, g, p.HasReplica())
+	if m.isRemote() { // an assessment has no such flag
+		dom.LocalDisks = strings.Replace(dom.LocalDisks, offerDiskFlag, "replicate it, move it to shared storage", 1)
+	}
 	p.Apply(dom)
 	for _, node := range p.Hosts {
 		if err := p.CheckReplicaOn(node); err != nil && node != c.node {

@@ -77,8 +77,8 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 		}
 	}
 	for _, bridge := range d.listBridges() {
-		links, err := m.host.ListLinks()
-		use.bridges[bridge] = links.ReachOfBridge(bridge)
+		reach, err := m.findBridge(bridge)
+		use.bridges[bridge] = reach
 		use.bridgesErr = cmp.Or(use.bridgesErr, err)
 	}
 	return use
@@ -136,6 +136,5 @@ func (m *Manager) Processor() safety.Processor { return m.host.CPU }
 
 // FindNetwork says where a bridge of this node leads.
 func (m *Manager) FindNetwork(_ context.Context, bridge string) (safety.Reach, error) {
-	links, err := m.host.ListLinks()
-	return links.ReachOfBridge(bridge), err
+	return m.findBridge(bridge)
 }

@@ -120,7 +120,7 @@ func (m *Manager) readStorageConfig(ctx context.Context, maxAge time.Duration) (
 // only lists snippets with Datastore.Allocate, which also permits deleting volumes.
 func (m *Manager) FindFile(ctx context.Context, name string) error {
 	if filepath.IsAbs(name) {
-		return m.host.FindFile(ctx, name)
+		return m.findPath(ctx, name)
 	}
 	storageName, file, isSnippet := strings.Cut(name, ":snippets/")
 	if !isSnippet || !filepath.IsLocal(file) {
@@ -142,7 +142,7 @@ func (m *Manager) FindFile(ctx context.Context, name string) error {
 		return nil
 	}
 	directory := cmp.Or(findOption(s.Directories, "snippets"), "snippets")
-	return m.host.FindFile(ctx, filepath.Join(s.Path, directory, file))
+	return m.findPath(ctx, filepath.Join(s.Path, directory, file))
 }
 
 // diagnoseStorage warns of a token that sees no storage. Every node has at least one.

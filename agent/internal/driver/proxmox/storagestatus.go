@@ -66,7 +66,7 @@ func (m *Manager) subtractReserved(ctx context.Context, statuses []storage) {
 	for i := range statuses {
 		status := &statuses[i]
 		config, _ := pickStorage(configs, string(status.Name))
-		if config.Path == "" || status.IsActive == 0 {
+		if config.Path == "" || status.IsActive == 0 || m.isRemote() {
 			continue
 		}
 		stat, err := m.statFileSystem(ctx, config.Path)

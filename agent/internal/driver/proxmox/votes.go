@@ -63,7 +63,7 @@ func (m *Manager) readVoters(ctx context.Context) (voters, error) {
 		return voters{}, fmt.Errorf("read the votes of the nodes: %w", err)
 	}
 	device, _ := getFromAPI[quorumDevice](ctx, m, "/cluster/config/qdevice") // one that cannot be read casts no vote
-	if device == (quorumDevice{}) {
+	if device == (quorumDevice{}) && !m.isRemote() {
 		config, _ := os.ReadFile(corosyncFile) // without it, the API's answer stands
 		device = parseStoppedDevice(config)
 	}

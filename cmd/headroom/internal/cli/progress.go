@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mattn/go-isatty"
@@ -15,13 +16,22 @@ const eraseLine = "\r\033[K"
 // ShowProgress shows an activity and its duration, from its first second on, if w is a terminal. The function that it
 // returns erases that line.
 func ShowProgress(w io.Writer, activity string) (end func()) {
-	if f, isFile := w.(*os.File); !isFile || !isatty.IsTerminal(f.Fd()) || os.Getenv("TERM") == "dumb" {
-		return func() {}
-	}
-	return drawProgress(w, activity)
+	setActivity, end := ShowActivities(w)
+	setActivity(activity)
+	return end
 }
 
-func drawProgress(w io.Writer, activity string) (end func()) {
+// ShowActivities is ShowProgress for an activity that any goroutine may replace.
+func ShowActivities(w io.Writer) (setActivity func(string), end func()) {
+	if f, isFile := w.(*os.File); !isFile || !isatty.IsTerminal(f.Fd()) || os.Getenv("TERM") == "dumb" {
+		return func(string) {}, func() {}
+	}
+	var activity atomic.Pointer[string]
+	activity.Store(new("Starting"))
+	return func(text string) { activity.Store(&text) }, drawProgress(w, func() string { return *activity.Load() })
+}
+
+func drawProgress(w io.Writer, activity func() string) (end func()) {
 	began, ended := time.Now(), make(chan struct{})
 	var drawing sync.WaitGroup
 	isDrawn := false
@@ -29,7 +39,7 @@ func drawProgress(w io.Writer, activity string) (end func()) {
 		for {
 			select {
 			case <-time.After(time.Second):
-				fmt.Fprintf(w, "%s%s... %.0f s", eraseLine, activity, time.Since(began).Seconds())
+				fmt.Fprintf(w, "%s%s... %.0f s", eraseLine, activity(), time.Since(began).Seconds())
 				isDrawn = true
 			case <-ended:
 				return

@@ -14,7 +14,7 @@ func TestProgressIsOnlyShownForLongRequestsOnATerminal(t *testing.T) {
 			2500 * time.Millisecond: eraseLine + "Asking... 1 s" + eraseLine + "Asking... 2 s" + eraseLine,
 		} {
 			var terminal, pipe strings.Builder
-			endTerminal, endPipe := drawProgress(&terminal, "Asking"), ShowProgress(&pipe, "Asking")
+			endTerminal, endPipe := drawProgress(&terminal, func() string { return "Asking" }), ShowProgress(&pipe, "Asking")
 			time.Sleep(lasts)
 			endTerminal()
 			endPipe()

@@ -30,6 +30,8 @@ type Report struct {
 	Tables         []Table
 	// Limits are the assumptions, and what is missing.
 	Limits []string
+	// NextStep is only set without agents.
+	NextStep string
 }
 
 // totals are the sums over the hosts that answered.

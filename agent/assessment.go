@@ -1,0 +1,212 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/cluster/inprocess"
+	"headroom/agent/internal/recording"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/names"
+	"headroom/agent/platform"
+	"headroom/agent/records"
+	"headroom/agent/vms"
+	"headroom/internal/agentless"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// An assessment makes an agent with the default settings for each host, in this process. These agents never run: each
+// publishes one view of a recording, and then they answer each other as installed ones do.
+
+type assessment struct {
+	recorded *recording.Cluster
+	// agents are those of the hosts that could be read. The first one gathers the answers.
+	agents []recordedAgent
+}
+
+type recordedAgent struct {
+	*Agent
+	recorded *recording.Host
+}
+
+// assessCluster needs at least one host without a failure.
+func assessCluster(ctx context.Context, r agentless.Request, recorded *recording.Cluster, setDriver func(*Options)) (out agentless.Result, err error) {
+	ctx = hosts.MarkInProcess(ctx)
+	r.NoteProgress("Checking N+1 and the runway")
+	s := assessment{recorded: recorded}
+	if err := s.openAgents(ctx, setDriver); err != nil {
+		return out, err
+	}
+	if out.Capacity, err = s.agents[0].failover.CapacityIf(ctx, r.Scenario); err != nil {
+		return out, err
+	}
+	s.qualifyRunway(out.Capacity.Runway)
+	for i := range out.Capacity.Silent {
+		out.Capacity.Silent[i].Reason = api.MissingUnreachable
+	}
+	out.Findings = s.listFindings(ctx)
+	if r.ReportPeriod > 0 {
+		r.NoteProgress("Planning migrations and checking the guests' sizes")
+		out.Report = s.buildReport(ctx, r.ReportPeriod)
+	}
+	doubts, err := s.recheckWithUnclearMemory(ctx, r.Scenario, &out.Capacity)
+	out.Findings.Unknowns = append(out.Findings.Unknowns, doubts...)
+	return out, cmp.Or(ctx.Err(), err)
+}
+
+func (s *assessment) openAgents(ctx context.Context, setDriver func(*Options)) error {
+	var network inprocess.Network
+	for _, h := range s.recorded.Hosts {
+		o := Options{Config: config.Default(), ID: planner.HostID(h.Name), Name: h.Name, Logger: slog.New(slog.DiscardHandler),
+			Mesh: network.AddNode(h.Name, h.Failure), Store: h, Journal: h, Host: h}
+		if h.Failure != nil {
+			continue
+		}
+		setDriver(&o)
+		a, err := New(o)
+		if err != nil {
+			return fmt.Errorf("assess %s: %w", h.Name, err)
+		}
+		for at, pools := range h.ReplayPools(time.Now()) {
+			a.storage.Observe(at, pools)
+		}
+		a.surveyor.Serve()
+		a.advisor.Serve()
+		a.historyQueries.Serve()
+		added := recordedAgent{a, h}
+		added.publishView(ctx)
+		s.agents = append(s.agents, added)
+	}
+	return nil
+}
+
+func (a recordedAgent) publishView(ctx context.Context) {
+	l := &loop{a: a.Agent, vms: vms.New(vms.Options{Store: a.recorded, Logger: a.log, Sampling: a.config().Sampling})}
+	l.applyInventory(a.readInventory(ctx))
+	l.lookahead = planner.FindLookahead(l.buildHost(l.vms.List()), a.policy())
+	l.publishView()
+}
+
+// qualifyRunway marks the history as imported. It withdraws the dates of CPU and memory if their growth is in doubt.
+func (s *assessment) qualifyRunway(r *api.Runway) {
+	r.ImportedDays = r.HistoryDays
+	isInDoubt := slices.ContainsFunc(s.recorded.Unknowns, func(u agentless.Unknown) bool { return u.Subject == agentless.SubjectGrowth })
+	if !isInDoubt || r.State != api.RunwayEnds {
+		return
+	}
+	pools := slices.DeleteFunc(r.Trends, func(t api.RunwayTrend) bool { return t.Resource != api.ResourceStorage })
+	*r = api.Runway{State: api.RunwayUnknown, HistoryDays: r.HistoryDays, ImportedDays: r.HistoryDays, HorizonDays: r.HorizonDays, Trends: pools,
+		RepairMigrations: r.RepairMigrations, Reason: "new guests have probably replaced others, whose history is missing"}
+	if len(pools) > 0 && pools[0].State == api.RunwayEnds {
+		r.State = api.RunwayEnds
+	}
+}
+
+func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.ClusterReport {
+	now := time.Now().UTC()
+	back = min(back, max(time.Hour, now.Sub(s.recorded.DetailedSince)))
+	out := api.ClusterReport{At: now, From: now.Add(-back), Name: s.recorded.Name}
+	out.Assessment = s.agents[0].historyQueries.Assess(ctx, api.Period{From: out.From, To: now})
+	for _, h := range s.recorded.Hosts {
+		part := api.HostReport{Name: h.Name}
+		if h.Failure != nil {
+			part.Problem = h.Failure.Error()
+		} else { // no agent has measured or migrated
+			part.Report = &api.Report{At: now, From: out.From, Mode: string(planner.ModeAdvise), Moves: []api.ReportedMove{}}
+		}
+		out.Hosts = append(out.Hosts, part)
+	}
+	return out
+}
+
+func (s *assessment) listFindings(ctx context.Context) agentless.Findings {
+	out := agentless.Findings{Platform: s.recorded.Platform, Immobile: []agentless.ImmobileGuest{}}
+	out.Unknowns = append([]agentless.Unknown{}, s.recorded.Unknowns...)
+	for _, h := range s.recorded.Hosts {
+		out.Hosts = append(out.Hosts, h.Name)
+	}
+	for _, a := range s.agents {
+		v := a.view.Load()
+		for i := range v.VMs {
+			dom := &v.VMs[i].Domain
+			if dom.IsContainer() {
+				out.Containers++
+			} else {
+				out.VMs++
+			}
+			if why := s.whyImmobile(ctx, &v.Host, dom); why != "" {
+				out.Immobile = append(out.Immobile, agentless.ImmobileGuest{Name: dom.Name, Host: a.opts.Name, IsContainer: dom.IsContainer(), Reason: why})
+			}
+		}
+	}
+	return out
+}
+
+// whyImmobile says why a guest cannot migrate whatever the free capacity; empty: it can, or a missing host may take it.
+func (s *assessment) whyImmobile(ctx context.Context, source *planner.Host, dom *platform.Domain) (why string) {
+	vm := view.FindVM(source, planner.VMID(dom.ID))
+	switch {
+	case !dom.Migratable:
+		return dom.MigrationBlocker
+	case vm.LocalDisks != "" && !vm.MovesDisks:
+		return vm.LocalDisks
+	case vm.Policy.Pin == planner.PinHere:
+		return "it is pinned to its host"
+	case len(s.agents) < len(s.recorded.Hosts):
+		return ""
+	}
+	need := (&room.VM{Need: room.OutlineVM(vm), Devices: room.DevicesOf(vm)}).NeedWithDevices()
+	need.From = source.ID
+	for _, a := range s.agents {
+		if a.opts.ID == source.ID {
+			continue
+		}
+		refusals, _ := a.cluster.SurveyNeed(ctx, need)
+		if len(refusals) == 0 {
+			return ""
+		}
+		why = cmp.Or(why, fmt.Sprintf("no other host can run it (%s: %s)", a.opts.Name, records.JoinRefusals(refusals)))
+	}
+	return why
+}
+
+// recheckWithUnclearMemory names the verdicts that depend on recording.Host.UnclearMiB. It changes the agents' views.
+func (s *assessment) recheckWithUnclearMemory(ctx context.Context, scenario api.Scenario, cautious *api.Capacity) ([]agentless.Unknown, error) {
+	unclearMiB := 0.0
+	for _, a := range s.agents {
+		unclearMiB = max(unclearMiB, a.recorded.UnclearMiB)
+	}
+	if cautious.Fits || unclearMiB == 0 {
+		return nil, nil
+	}
+	for _, a := range s.agents {
+		a.recorded.Present.Memory.AvailableMiB += a.recorded.UnclearMiB
+		a.publishView(ctx)
+	}
+	hopeful, err := s.agents[len(s.agents)-1].failover.CapacityIf(ctx, scenario) // the first one pauses after an answer
+	var undecided []string
+	for _, loss := range cautious.Hosts {
+		isBetter := func(l api.Loss) bool { return l.Name == loss.Name && !lacksCapacity(&hopeful, l) }
+		if lacksCapacity(cautious, loss) && slices.ContainsFunc(hopeful.Hosts, isBetter) {
+			undecided = append(undecided, loss.Name)
+		}
+	}
+	if len(undecided) == 0 {
+		return nil, err
+	}
+	text := fmt.Sprintf("The memory may suffice for the failure of %s. Up to %.1f GiB of a host count as its own use, "+
+		"because this version's API does not tell them from the cache of ZFS or from the VMs' memory.", names.ListFew(undecided), unclearMiB/1024)
+	return []agentless.Unknown{{Subject: agentless.SubjectOwnMemory, Text: text, AffectsFailover: true}}, nil
+}
+
+func lacksCapacity(c *api.Capacity, l api.Loss) bool {
+	return len(c.Unplaced) > 0 || slices.ContainsFunc(l.Homeless, func(vm api.HomelessVM) bool { return !vm.IsBound })
+}

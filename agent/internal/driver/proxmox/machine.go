@@ -1,0 +1,68 @@
+package proxmox
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"path/filepath"
+	"slices"
+
+	"headroom/agent/internal/driver/local"
+	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
+)
+
+// An agent reads these facts from its own machine. An assessment takes them from the API.
+
+func (m *Manager) isRemote() bool { return m.remote != nil }
+
+// inspectVM completes a VM of a list. It reports false if the VM is gone.
+func (m *Manager) inspectVM(g *guest) bool {
+	if !m.isRemote() {
+		return m.readProcess(g)
+	}
+	config, isRead := m.remote.configs[g.VMID]
+	g.id, g.cpuOption = g.computeID(config), toCPUOption(string(config["cpu"]))
+	g.startedPaused = true // it may have been, so markBackups asks
+	return isRead
+}
+
+// findRunningGuests names each guest by its vmid.
+func (m *Manager) findRunningGuests() ([]platform.OtherGuest, error) {
+	if m.isRemote() {
+		return m.remote.running, nil
+	}
+	return local.FindGuests(filepath.Join(m.root, "proc"))
+}
+
+func (m *Manager) listInterfaces() []string {
+	if m.isRemote() {
+		return slices.Sorted(maps.Keys(m.remote.bridges))
+	}
+	all, _ := net.Interfaces() // without them no VM's traffic is measured, and none that has a network comes
+	names := make([]string, len(all))
+	for i := range all {
+		names[i] = all[i].Name
+	}
+	return names
+}
+
+func (m *Manager) findBridge(name string) (safety.Reach, error) {
+	if m.isRemote() {
+		reach, exists := m.remote.bridges[name]
+		if !exists {
+			reach.Down = "there is no bridge " + name
+		}
+		return reach, nil
+	}
+	links, err := m.host.ListLinks()
+	return links.ReachOfBridge(name), err
+}
+
+func (m *Manager) findPath(ctx context.Context, path string) error {
+	if m.isRemote() {
+		return fmt.Errorf("%w: the API does not show it", safety.ErrUnchecked)
+	}
+	return m.host.FindFile(ctx, path)
+}

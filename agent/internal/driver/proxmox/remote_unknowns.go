@@ -1,0 +1,123 @@
+package proxmox
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/internal/recording"
+	"headroom/agent/internal/safety"
+	"headroom/agent/names"
+	"headroom/agent/platform"
+	"headroom/agent/units"
+	"headroom/internal/agentless"
+	"headroom/internal/natural"
+)
+
+// listUnknowns names only what matters in this cluster.
+func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.Unknown) {
+	addDoubt := func(subject agentless.Subject, text string) {
+		unknowns = append(unknowns, agentless.Unknown{Subject: subject, Text: text, AffectsFailover: true})
+	}
+	addIfAny := func(subject agentless.Subject, format string, items []string) {
+		if slices.SortFunc(items, natural.Compare); len(items) > 0 {
+			addDoubt(subject, fmt.Sprintf(format, names.ListFew(items)))
+		}
+	}
+	if !r.privileges.showsStorages() {
+		addDoubt(agentless.SubjectStorage, "The token lacks Datastore.Audit, so full storages are not shown, and disks count as local; "+r.adviseGrant()+".")
+	}
+	if r.privileges.showsBridges() {
+		addIfAny(agentless.SubjectNetworks, "Guests use bridges that the API does not list, and every node is assumed to have them: %s.", r.hiddenBridges)
+	} else if len(r.hiddenBridges) > 0 {
+		addDoubt(agentless.SubjectNetworks, "The token lacks SDN.Audit, so every node is assumed to have all bridges; "+r.adviseGrant()+".")
+	}
+	addIfAny(agentless.SubjectGuests, "These guests migrated or stopped while the cluster was read, and are left out: %s. Run the command again.",
+		r.listUnreadGuests())
+	addIfAny(agentless.SubjectGuests, "A permission of their own hides these guests from the token, so they are left out: %s. See `pveum acl list`.",
+		r.privileges.listHiddenGuests())
+	addIfAny(agentless.SubjectHugePages, "The API does not show free huge pages, so no other node is assumed to have any for %s.",
+		r.selectGuests(func(_ *Manager, dom *platform.Domain) bool { return dom.HugePageKiB > 0 }))
+	addIfAny(agentless.SubjectHostFiles, "The API does not show local files such as snippets, so every node is assumed to have those of %s.",
+		r.selectGuests(func(m *Manager, dom *platform.Domain) bool {
+			return len(safety.Check(ctx, dom.Hardware.Claims, m).Warnings) > 0
+		}))
+	addIfAny(agentless.SubjectCPUModels, "Processors with different names and equal features are assumed to be one model, for the CPU type host of %s.",
+		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return dom.CPUModel != "" && r.hasAssumedTwin(m.remote) }))
+	if r.hasCoarseRows() {
+		unknowns = append(unknowns, agentless.Unknown{Subject: agentless.SubjectHistory,
+			Text: "Proxmox VE 8 keeps 30-minute means for only 35 hours. So the report covers at most a week, N+1 and balancing use its 3-hour means, " +
+				"and the runway uses 12-hour means. CPU peaks are understated, but not for the VMs' sizes."})
+	}
+	return append(unknowns, r.checkGrowth()...)
+}
+
+// checkGrowth notices guests that have replaced others, which look like growth because the others' history is not read.
+func (r *clusterReader) checkGrowth() []agentless.Unknown {
+	const week, leastShare = 7 * units.Day, 0.02
+	findGrowth := func(s recording.Series) float64 {
+		return s.Average(r.began, week) - s.Average(r.began.Add(-3*week), week)
+	}
+	var ofNodes, ofGuests, used float64
+	for _, n := range r.nodes {
+		ofNodes += findGrowth(n.usedMiB)
+		used += n.usedMiB.Average(r.began, week)
+		for _, g := range n.Guests {
+			ofGuests += findGrowth(g.UsedMiB)
+		}
+	}
+	if used == 0 || ofGuests < leastShare*used || ofNodes > ofGuests/2 || len(r.nodes) < len(r.cluster.online) {
+		return nil
+	}
+	text := fmt.Sprintf("In three weeks, the memory use of today's guests grew by %.0f GiB, but that of the nodes by %.0f GiB. "+
+		"Only agents keep the load of deleted guests.", ofGuests/1024, max(0, ofNodes)/1024)
+	return []agentless.Unknown{{Subject: agentless.SubjectGrowth, Text: text}}
+}
+
+func (r *clusterReader) selectGuests(matches func(*Manager, *platform.Domain) bool) (selected []string) {
+	for _, n := range r.nodes {
+		for i := range n.domains {
+			if matches(n.manager, &n.domains[i]) {
+				selected = append(selected, n.domains[i].Name)
+			}
+		}
+	}
+	return selected
+}
+
+// hasAssumedTwin reports whether nameProcessors has given a node's model to a processor with another name.
+func (r *clusterReader) hasAssumedTwin(n *remoteNode) bool {
+	return slices.ContainsFunc(r.nodes, func(other *remoteNode) bool {
+		return other.manager.host.CPU.Model == n.manager.host.CPU.Model && other.status.CPU.Model != n.status.CPU.Model
+	})
+}
+
+// listUnreadGuests returns the vmids that ran at the start on a node that has answered, and that no node has shown.
+func (r *clusterReader) listUnreadGuests() (unread []string) {
+	for _, n := range r.nodes {
+		for _, g := range n.listed {
+			unread = append(unread, string(g.VMID))
+		}
+		for vmid, g := range r.cluster.resources {
+			if g.Status == "running" && string(g.Node) == n.Name {
+				unread = append(unread, string(vmid))
+			}
+		}
+	}
+	slices.Sort(unread)
+	return slices.DeleteFunc(slices.Compact(unread), func(vmid string) bool {
+		return slices.ContainsFunc(r.nodes, func(n *remoteNode) bool { return n.configs[word(vmid)] != nil })
+	})
+}
+
+// listHiddenGuests misses those with the role NoAccess, whose paths the API omits.
+func (p privileges) listHiddenGuests() (hidden []string) {
+	for path, given := range p {
+		vmid, isGuest := strings.CutPrefix(path, "/vms/")
+		if _, isVisible := given["VM.Audit"]; isGuest && !isVisible {
+			hidden = append(hidden, vmid)
+		}
+	}
+	return hidden
+}

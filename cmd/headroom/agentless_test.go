@@ -1,0 +1,56 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/tests/proxmox"
+)
+
+func TestCommandsWithoutAgents(t *testing.T) {
+	t.Chdir(t.TempDir())
+	server, err := proxmox.Standalone{Nodes: 2, Guests: 3, Version: 8}.Serve(".")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	token, err := os.ReadFile("token")
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, secret, _ := strings.Cut(strings.TrimSpace(string(token)), "=")
+	t.Setenv(tokenVariable, fmt.Sprintf(`{"full-tokenid":%q,"info":{"privsep":1},"value":%q}`, id, secret))
+	t.Setenv("HEADROOM_CREDENTIALS", "missing.pem") // no agent is looked for
+	fingerprint := strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(server.Certificate().Raw)), " ", ":")
+	const ca = " --proxmox-ca pve-root-ca.pem"
+	for _, test := range []struct {
+		args, want string
+		code       int
+	}{
+		{"report" + ca, "headroom install root@pve1 root@pve2`", cli.ExitOK},
+		{"report --html --proxmox-token-file token" + ca, "<h2>Next step</h2>", cli.ExitOK},
+		{"report --json --since 1d" + ca, `"cannot_migrate"`, cli.ExitOK},
+		{"capacity --check --proxmox-fingerprint " + fingerprint, "Only agents can measure", cli.ExitFailed},
+		{"capacity --add-vms 99 --vm-like vm100" + ca, "even with all hosts up", cli.ExitOK},
+		{"capacity --without pve7" + ca, "pve7", cli.ExitNotFound},
+		{"capacity", "--proxmox-fingerprint " + fingerprint, cli.ExitFailed},
+		{"capacity --proxmox-fingerprint " + strings.Repeat("00", sha256.Size), "another fingerprint", cli.ExitFailed},
+		{"capacity --proxmox-fingerprint :", "32 pairs", cli.ExitUsage},
+		{"capacity --proxmox-ca token", "no certificate", cli.ExitFailed},
+		{"capacity --proxmox-token-file " + string(token), "name of a file", cli.ExitUsage},
+		{"capacity --on pve1", "takes no --on", cli.ExitUsage},
+	} {
+		var printed strings.Builder
+		root := newRoot(&printed, &printed)
+		root.SetArgs(append(strings.Fields(test.args), "--proxmox", server.URL))
+		err := execute(t.Context(), root)
+		out, code := fmt.Sprint(&printed, err), cli.ExitCode(err)
+		if code != test.code || !strings.Contains(out, test.want) || strings.Contains(out, secret) {
+			t.Errorf("%s exits with %d, want %d and %q:\n%s", test.args, code, test.code, test.want, out)
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package historytext
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/agentless"
+	"headroom/internal/storagetext"
+)
+
+// NewAgentlessReport describes an assessment without agents. Each list has at most so many rows.
+func NewAgentlessReport(r *agentless.Result, rows int) Report {
+	a, found := r.Report.Assessment, &r.Findings
+	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Report.Name, display.Period(r.Report.From, r.Report.At)), NextStep: DescribeNextStep(found)}
+	out.Findings = append(DescribeMissing(r.Capacity.Silent), ListDoubts(found)...)
+	out.addScarcest(a.Balance)
+	out.addLowStorage(r.Capacity.Storage)
+	out.Risks = slices.Clone(out.Findings)
+	out.addBalancing(a)
+	out.Benefit = slices.Clone(out.Findings[len(out.Risks):])
+	out.Findings = slices.Concat([]string{r.Capacity.Summary()}, out.Risks, r.Capacity.Runway.Explain(), out.Benefit)
+	out.addSizes(a)
+	if a.SizedVMs > 0 && len(a.Oversized) == 0 {
+		out.addFinding("No VM is clearly oversized.")
+	}
+	out.addMobility(found)
+	out.Limits = append(ListAgentlessLimits(found), out.Limits...)
+	out.Tables = []Table{tabulateAssessedHosts(r)}
+	var plan Plan
+	if AwaitsOperator(a.Plan) {
+		plan = DescribePlan(a.Plan)
+		plan.Steps.Title = "Migrations that headroom would advise"
+		plan.Steps.Note = "Gain and cost are in core-seconds. Times assume copies at 500 MB/s, or at the cluster's limit."
+	}
+	_, _, growing := a.ListGuests()
+	for _, t := range []Table{tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage),
+		tabulateOversized(a.Oversized), tabulateGrowing(growing), plan.Steps} {
+		t.limitRows(rows)
+		out.Tables = append(out.Tables, t)
+	}
+	out.Tables = append(out.Tables, plan.Hosts)
+	return out
+}
+
+// ListDoubts returns the sentences that qualify the N+1 verdict of an assessment.
+func ListDoubts(f *agentless.Findings) (sentences []string) {
+	for _, u := range f.Unknowns {
+		if u.AffectsFailover {
+			sentences = append(sentences, "Uncertain: "+u.Text)
+		}
+	}
+	return sentences
+}
+
+// ListAgentlessLimits says what an assessment rests on, and what only agents can measure.
+func ListAgentlessLimits(f *agentless.Findings) []string {
+	limits := []string{fmt.Sprintf("No agent took part. This rests on the configuration and at most a month of statistics of %s (%s).",
+		f.Platform, display.Guests(f.VMs, f.Containers))}
+	for _, u := range f.Unknowns {
+		if !u.AffectsFailover {
+			limits = append(limits, u.Text)
+		}
+	}
+	return append(limits,
+		"A VM counts with all its memory, and a container with its peak of the last week. Shut-off guests do not count.",
+		"Only agents can measure: the time that guests lose to contention, CPU peaks shorter than 30 minutes, the speed of each host's cores, "+
+			"the limits of disks and uplinks, and the duration of migrations.")
+}
+
+// plainHostName needs no quotes in a shell.
+var plainHostName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// DescribeNextStep says how to get from an assessment to agents.
+func DescribeNextStep(f *agentless.Findings) string {
+	targets := "root@" + strings.Join(f.Hosts, " root@")
+	if slices.ContainsFunc(f.Hosts, func(name string) bool { return !plainHostName.MatchString(name) }) {
+		targets = "HOST..."
+	}
+	return "Build the package with `make deb`, and run `headroom install " + targets + "`. " +
+		"The agents measure and advise, and migrate nothing until you allow it."
+}
+
+// DescribeSpareHosts leaves out the reason for each host, if none is spare.
+func DescribeSpareHosts(c *api.Capacity, idleWatts float64) []string {
+	sentences := c.ExplainSurplus(idleWatts)
+	if c.Surplus != nil && c.Surplus.HostHours == 0 {
+		return sentences[:1]
+	}
+	return sentences
+}
+
+func (r *Report) addLowStorage(pools []api.StoragePool) {
+	const maxListed = 3
+	var low []string
+	for _, pool := range pools {
+		name := pool.Name
+		if pool.Host != "" {
+			name += " on " + pool.Host
+		}
+		if pool.Data.IsLow {
+			low = append(low, "Storage "+name+" "+storagetext.DescribeSpace(&pool.Data)+".")
+		}
+		if pool.Metadata != nil && pool.Metadata.IsLow {
+			low = append(low, "The metadata of storage "+name+" "+storagetext.DescribeSpace(pool.Metadata)+".")
+		}
+		if pool.Unknown == api.SpaceNoAnswer {
+			low = append(low, "Storage "+name+" is not active, or does not answer.")
+		}
+	}
+	r.Findings = append(r.Findings, low[:min(len(low), maxListed)]...)
+	if len(low) > maxListed {
+		r.addFinding("Further storage problems: %d.", len(low)-maxListed)
+	}
+	if len(low) == 0 && len(pools) > 0 {
+		r.addFinding("No storage for guests is running out of space.")
+	}
+}
+
+// addBalancing says what the plan would have changed in the period.
+func (r *Report) addBalancing(a *api.Assessment) {
+	switch {
+	case a.Plan == nil:
+		r.addFinding("The effect of balancing is unknown: %s.", a.PlanProblem)
+		return
+	case len(a.Plan.Missing) > 0:
+		r.addFinding("The effect of balancing is only known for %d of %d hosts.", len(a.Plan.Hosts), len(a.Plan.Hosts)+len(a.Plan.Missing))
+	case a.Plan.IsTruncated:
+		r.addFinding("The search for migrations has reached its limit, so there may be more.")
+	case len(a.Plan.Steps) == 0:
+		r.addFinding("Balancing would change nothing at present: no possible migration is worth its cost.")
+	}
+	if len(a.Plan.Steps) == 0 {
+		return
+	}
+	r.addFinding("Balancing would migrate %s, and take %s.", display.Count(len(a.Advice), "VM"), describeFullest(a.Plan.Hosts))
+	if slices.ContainsFunc(a.Plan.Steps, func(s api.PlanStep) bool { return s.Move.Repair != "" }) {
+		r.addFinding("These migrations would restore N+1.")
+	}
+	if a.Plan.LosesFailover != "" {
+		r.addFinding("%s.", a.Plan.LosesFailover)
+	}
+	switch b := a.PlanBenefit; {
+	case IsClear(b) && b.SavedCS > 0:
+		r.addFinding("That placement would have saved an estimated %s of CPU wait in this period.", display.CoreTime(b.SavedCS))
+	case IsClear(b):
+		r.addFinding("That placement would have added an estimated %s of CPU wait in this period.", display.CoreTime(-b.SavedCS))
+	case b != nil:
+		r.addFinding("The statistics show no CPU wait that this would have saved.")
+	}
+}
+
+func describeFullest(hosts []api.PlannedHost) string {
+	describeHighest := func(shareOf func(api.PlannedLoad) *float64) string {
+		var before, after float64
+		for _, h := range hosts {
+			if shareOf(h.Before) != nil && shareOf(h.After) != nil {
+				before, after = max(before, *shareOf(h.Before)), max(after, *shareOf(h.After))
+			}
+		}
+		return "from " + display.Percent(before) + " to " + display.Percent(after)
+	}
+	return fmt.Sprintf("the highest memory allocation %s, and the highest present CPU load %s",
+		describeHighest(func(l api.PlannedLoad) *float64 { return l.Memory }), describeHighest(func(l api.PlannedLoad) *float64 { return l.CPU }))
+}
+
+func (r *Report) addMobility(f *agentless.Findings) {
+	if len(f.Hosts) < 2 {
+		return
+	}
+	text := fmt.Sprintf("Guests that cannot migrate as they are configured: %d of %d.", len(f.Immobile), f.VMs+f.Containers)
+	if f.Containers > 0 {
+		text += " Containers migrate only with a restart."
+	}
+	r.Findings = append(r.Findings, text)
+}
+
+func tabulateAssessedHosts(r *agentless.Result) Table {
+	t := Table{Title: "Hosts", Head: []string{"Host", "Guests", "Memory allocated", "Peak CPU", "If it fails"},
+		Note: "Peak CPU and the effect of balancing assume that each guest ran on its present host throughout."}
+	for _, b := range r.Report.Assessment.Balance {
+		i := slices.IndexFunc(r.Capacity.Hosts, func(l api.Loss) bool { return l.Name == b.Host })
+		if i < 0 {
+			continue
+		}
+		loss, verdict := r.Capacity.Hosts[i], "no other host"
+		switch {
+		case loss.HasTimedOut:
+			verdict = "unknown"
+		case loss.Fits:
+			verdict = "all guests fit elsewhere"
+		case len(loss.Homeless) > 0:
+			verdict = "no place for " + display.Count(len(loss.Homeless), "guest")
+		}
+		t.addRow("", b.Host, fmt.Sprint(loss.VMs+loss.Containers), display.Percent(b.Memory), display.IfKnown(b.PeakCPU, display.Percent), verdict)
+	}
+	return t
+}
+
+// tabulateHomeless leaves out the guests that tabulateImmobile lists for the same reason.
+func tabulateHomeless(r *agentless.Result) Table {
+	t := Table{Title: "Other guests that could not restart after the failure of their host", Head: []string{"Guest", "Host", "Reason"}}
+	if len(r.Findings.Immobile) == 0 {
+		t.Title = "Guests that could not restart after the failure of their host"
+	}
+	for _, loss := range r.Capacity.Hosts {
+		for _, vm := range loss.Homeless {
+			isSame := func(g agentless.ImmobileGuest) bool { return g.Name == vm.Name && g.Host == loss.Name }
+			if !vm.IsBound || !slices.ContainsFunc(r.Findings.Immobile, isSame) {
+				t.addRow("", vm.Name, loss.Name, vm.Reason)
+			}
+		}
+	}
+	return t
+}
+
+func tabulateImmobile(guests []agentless.ImmobileGuest) Table {
+	t := Table{Title: "Guests that cannot migrate", Head: []string{"Guest", "Host", "Reason"}}
+	for _, g := range guests {
+		t.addRow("", display.GuestName(g.Name, g.IsContainer), g.Host, g.Reason)
+	}
+	return t
+}
+
+// tabulateStorage lists those first that are low on space.
+func tabulateStorage(pools []api.StoragePool) Table {
+	t := Table{Title: "Storage", Head: []string{"Storage", "Host", "Used", "Free", "Growth", "Full in"}}
+	for _, isLow := range []bool{true, false} {
+		for _, row := range storagetext.ListRows(pools) {
+			if row.IsLow == isLow {
+				t.addRow("", row.Pool, row.Host, row.Used, row.Free, row.Growth, row.FullIn)
+			}
+		}
+	}
+	return t
+}

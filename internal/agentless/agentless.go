@@ -1,0 +1,86 @@
+// Package agentless has the request and the result of an assessment: the capacity check and the report for a cluster
+// without agents, from its manager's API. The commands and package agent share these types. They are no released API,
+// but their JSON is.
+package agentless
+
+import (
+	"crypto/x509"
+	"net/http"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// Access says how to reach a manager.
+type Access struct {
+	URL, Token string
+	// The server's certificate must have the SHA-256 Fingerprint, or without one be issued by Roots; nil: the system's.
+	Fingerprint []byte
+	Roots       *x509.CertPool
+	// Transport replaces the network in tests.
+	Transport http.RoundTripper
+}
+
+// Request asks for an assessment.
+type Request struct {
+	Access
+	// Scenario must be normalized.
+	Scenario api.Scenario
+	// ReportPeriod is how far the report looks back; 0: there is no report.
+	ReportPeriod time.Duration
+	// NoteProgress is called concurrently with the present activity.
+	NoteProgress func(activity string)
+}
+
+// Result has the answers that agents would give, and what an assessment adds to them.
+type Result struct {
+	Capacity api.Capacity
+	Report   api.ClusterReport
+	Findings Findings
+}
+
+// Findings are particular to an assessment.
+type Findings struct {
+	// Platform names the manager and its version.
+	Platform string `json:"platform"`
+	// VMs and Containers count the running guests of the hosts that were read.
+	VMs        int             `json:"vms"`
+	Containers int             `json:"containers"`
+	Immobile   []ImmobileGuest `json:"cannot_migrate"`
+	Unknowns   []Unknown       `json:"unknowns"`
+	// Hosts includes those that could not be read.
+	Hosts []string `json:"hosts"`
+}
+
+// ImmobileGuest is a running guest that cannot migrate as it is configured.
+type ImmobileGuest struct {
+	Name        string `json:"name"`
+	Host        string `json:"host"`
+	IsContainer bool   `json:"is_container,omitempty"`
+	Reason      string `json:"reason"`
+}
+
+// Unknown is a fact of this cluster that the API has not shown.
+type Unknown struct {
+	Subject Subject `json:"subject"`
+	// Text has whole sentences, with the assumption that was made or the remedy.
+	Text string `json:"text"`
+	// AffectsFailover means that agents may come to another N+1 verdict.
+	AffectsFailover bool `json:"affects_n_plus_1,omitempty"`
+}
+
+// Subject is what an Unknown is about.
+type Subject string
+
+// The values of Subject.
+const (
+	SubjectGuests    Subject = "guests"
+	SubjectStorage   Subject = "storage"
+	SubjectNetworks  Subject = "networks"
+	SubjectHostFiles Subject = "host_files"
+	SubjectHugePages Subject = "huge_pages"
+	SubjectCPUModels Subject = "cpu_models"
+	SubjectOwnMemory Subject = "own_memory"
+	SubjectHistory   Subject = "history"
+	SubjectGrowth    Subject = "growth"
+)

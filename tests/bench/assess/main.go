@@ -1,0 +1,37 @@
+// Command assess measures the assessment without agents, on the mock of Proxmox VE: whether its N+1 verdict is that of
+// installed agents, and its time and memory on a large cluster.
+package main
+
+import (
+	"context"
+	"flag"
+
+	"headroom/tests/bench/runner"
+)
+
+type figures struct {
+	Verdicts *tally          `json:"verdicts,omitempty"`
+	Costs    map[string]cost `json:"costs,omitempty"` // by command
+}
+
+func main() { runner.MainAsTest(runBenchmark) }
+
+func runBenchmark() {
+	bin := flag.String("bin", "bin/headroom", "the program")
+	clusters := flag.Uint64("clusters", 200, "number of random clusters")
+	first := flag.Uint64("first", 40001, "seed of the first random cluster")
+	runs := flag.Int("runs", 2, "number of runs of each command on the large cluster")
+	measure := func(ctx context.Context, r *runner.Run) (out figures, _ error) {
+		r.MeasurePart(ctx, "cost", func() (err error) {
+			out.Costs, err = measureCosts(ctx, r.Page, *bin, *runs)
+			return err
+		})
+		r.MeasurePart(ctx, "verdicts", func() (err error) {
+			out.Verdicts, err = compareVerdicts(ctx, r.Page, *first, *clusters)
+			return err
+		})
+		return out, nil
+	}
+	runner.Main(runner.Benchmark[figures]{Name: "assess", Title: "Assessment without agents", Parts: []string{"cost", "verdicts"}, Measure: measure,
+		Summary: "`report --proxmox` and `capacity --proxmox` on a mock of Proxmox VE. No real node took part."})
+}

@@ -1,0 +1,75 @@
+package proxmox
+
+import (
+	"slices"
+
+	"headroom/tests/proxmox/judge"
+)
+
+// auditorRights are those of the role PVEAuditor.
+var auditorRights = []string{"Sys.Audit", "VM.Audit", "Datastore.Audit", "SDN.Audit", "Pool.Audit", "Mapping.Audit"}
+
+// hardware is what the API shows of a node's machine.
+type hardware struct {
+	cores, threads         int
+	memoryMiB, zfsCacheMiB int
+	isAMD, lacksBridge     bool
+	// isUnreachable means that it is a member of the cluster, but its pveproxy is down.
+	isUnreachable bool
+}
+
+// listPermissions follows get_effective_permissions (pve-access-control, PVE/RPCEnvironment.pm).
+func (c *Cluster) listPermissions(*request) (any, error) {
+	given, out := object{}, object{}
+	for _, right := range c.rights {
+		given[right] = 1
+	}
+	for _, path := range []string{"/", "/access", "/nodes", "/pool", "/sdn", "/storage", "/vms"} {
+		if len(given) > 0 {
+			out[path] = given
+		}
+	}
+	return out, nil
+}
+
+func (c *Cluster) listRunningOn(node string) []*guest {
+	return slices.DeleteFunc(c.listAll(), func(g *guest) bool { return g.node != node || g.process == nil })
+}
+
+// getNodeStatus follows read_cpuinfo and read_meminfo (pve-common, PVE/ProcFSTools.pm). The cache of ZFS counts as used.
+func (c *Cluster) getNodeStatus(r *request) (any, error) {
+	h := c.hardware[r.PathValue("node")]
+	usedMiB := judge.OwnMiB + h.zfsCacheMiB
+	for _, g := range c.listRunningOn(r.PathValue("node")) {
+		usedMiB += g.usedMiB
+	}
+	cpu := object{"model": "Intel(R) Xeon(R) Gold 6326 CPU @ 2.90GHz", "flags": "fpu nx pni ssse3 aes avx avx2 vmx", "mhz": "2900.000",
+		"sockets": 1, "cores": h.cores, "cpus": h.threads}
+	if h.isAMD {
+		cpu["model"] = "AMD EPYC 7313 16-Core Processor"
+	}
+	return object{"cpuinfo": cpu, "ksm": object{"shared": 0}, "memory": object{"total": h.memoryMiB << 20, "used": min(h.memoryMiB, usedMiB) << 20}}, nil
+}
+
+// listBridges follows index (pve-manager, PVE/API2/Network.pm), which hides them without SDN.Audit.
+func (c *Cluster) listBridges(r *request) (any, error) {
+	if !slices.Contains(c.rights, "SDN.Audit") || c.hardware[r.PathValue("node")].lacksBridge {
+		return []object{}, nil
+	}
+	return []object{
+		{"iface": "vmbr0", "type": "bridge", "active": 1, "bridge_ports": "eno1", "mtu": "1500"},
+		{"iface": "vmbr9", "type": "bridge", "active": 1, "bridge_ports": ""},
+	}, nil
+}
+
+// addMemoryUse adds what the list shows of a VM's memory. Version 8 only has a rough figure, which is too low here.
+func (c *Cluster) addMemoryUse(described object, g *guest) object {
+	switch {
+	case g.process == nil:
+	case c.version < 9:
+		described["mem"] = g.usedMiB << 20 * 9 / 10
+	default:
+		described["mem"], described["memhost"] = g.usedMiB<<20, g.usedMiB<<20
+	}
+	return described
+}

@@ -1,0 +1,100 @@
+package proxmox
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"headroom/tests/proxmox/judge"
+)
+
+// Standalone describes a mock for assessments, which has only its API. The nodes pve1, pve2 and so on use Ceph, and the
+// first has most guests. A fifth of the guests is new, and the first four VMs cannot migrate.
+type Standalone struct {
+	Nodes, Guests, Version int
+	// Without lists the privileges of PVEAuditor that the token lacks.
+	Without []string
+	// Offline nodes have left corosync. The pveproxy of Unreachable ones is down.
+	Offline, Unreachable []string
+	// HasLatency makes answers take as long as those of a real node.
+	HasLatency bool
+}
+
+// Serve answers on a free port of 127.0.0.1, and writes the files token and pve-root-ca.pem to a directory.
+func (s Standalone) Serve(dir string) (*httptest.Server, error) {
+	server := startTLS(s.build().newHandler("pve1"))
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	if err := errors.Join(writeFile(filepath.Join(dir, "token"), token+"\n"), writeFile(filepath.Join(dir, "pve-root-ca.pem"), string(ca))); err != nil {
+		server.Close()
+		return nil, err
+	}
+	return server, nil
+}
+
+func startTLS(handler http.Handler) *httptest.Server {
+	server := httptest.NewUnstartedServer(handler)
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	return server
+}
+
+func (s Standalone) build() *Cluster {
+	c := &Cluster{state: newState()}
+	c.version, c.hasLatency = s.Version, s.HasLatency
+	c.rights = slices.DeleteFunc(slices.Clone(auditorRights), func(right string) bool { return slices.Contains(s.Without, right) })
+	c.moreStorages, c.ceph, c.storageGrowth = []object{cephStorage}, cephHealthy, 20<<30
+	perNode := max(8, s.Guests/s.Nodes)
+	for i := range s.Nodes {
+		name := fmt.Sprint("pve", i+1)
+		c.nodes = append(c.nodes, name)
+		c.hardware[name] = hardware{cores: perNode * 3 / 2, threads: perNode * 3, memoryMiB: perNode * 14 << 10,
+			isUnreachable: slices.Contains(s.Unreachable, name)}
+		c.offline[name] = slices.Contains(s.Offline, name)
+	}
+	random := rand.New(rand.NewPCG(1, 0))
+	for i := range s.Guests {
+		g := drawStandaloneGuest(random, i)
+		g.node, g.process = c.nodes[i%s.Nodes], &process{pid: c.inventPID()}
+		if i >= s.Guests-s.Guests/s.Nodes*3/4 {
+			g.node = c.nodes[0]
+		}
+		if g.isContainer {
+			c.containers[g.vmid] = g
+		} else {
+			c.guests[g.vmid] = g
+		}
+	}
+	return c
+}
+
+var immobileSettings = [][2]string{{"hostpci0", "0000:3b:00.0"}, {"scsi1", "local-lvm:vm-101-disk-1,size=1G"},
+	{"ide2", "local:iso/debian.iso,media=cdrom"}, {"net1", "virtio=BC:24:11:00:00:02,bridge=vmbr9"}}
+
+func drawStandaloneGuest(random *rand.Rand, index int) *guest {
+	g := &guest{vmid: 100 + index, isContainer: index%7 == 6, cores: 2 << random.IntN(3), memoryMiB: 2048 << random.IntN(4), dailySwing: 0.7}
+	g.meanCPU = 0.02 + 0.25*random.Float64()
+	g.peakCPU = min(1, 6*g.meanCPU)
+	g.usedMiB = g.memoryMiB * (25 + random.IntN(70)) / 100
+	if index%5 == 4 {
+		g.createdAt = time.Now().Add(-time.Duration(2+random.IntN(30*24)) * time.Hour)
+	}
+	g.config = object{"memory": fmt.Sprint(g.memoryMiB), "cores": g.cores}
+	if g.isContainer {
+		g.config["hostname"], g.config["net0"] = fmt.Sprint("ct", g.vmid), "name=eth0,bridge=vmbr0,hwaddr=BC:24:11:01:00:01,type=veth"
+	} else {
+		g.config["name"], g.config["net0"], g.config["cpu"] = fmt.Sprint("vm", g.vmid), "virtio=BC:24:11:00:00:01,bridge=vmbr0", "x86-64-v2-AES"
+	}
+	configureDisk(g, &judge.Guest{}, judge.Ceph)
+	if index < len(immobileSettings) {
+		g.config[immobileSettings[index][0]] = immobileSettings[index][1]
+	}
+	return g
+}
