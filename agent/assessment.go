@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -45,7 +46,13 @@ func assessCluster(ctx context.Context, r agentless.Request, recorded *recording
 	if err := s.openAgents(ctx, setDriver); err != nil {
 		return out, err
 	}
-	if out.Capacity, err = s.agents[0].failover.CapacityIf(ctx, r.Scenario); err != nil {
+	out.Capacity, err = s.agents[0].failover.CapacityIf(ctx, r.Scenario)
+	if errors.Is(err, api.ErrNotFound) { // its own text advises commands that need agents
+		named := append([]string{r.Scenario.VMLike, r.Scenario.HostLike}, r.Scenario.Without...)
+		named = slices.DeleteFunc(named, func(name string) bool { return name == "" })
+		return out, fmt.Errorf("%w: check %s: a what-if takes the names of reachable hosts and of running guests", api.ErrNotFound, names.ListFew(named))
+	}
+	if err != nil {
 		return out, err
 	}
 	s.qualifyRunway(out.Capacity.Runway)

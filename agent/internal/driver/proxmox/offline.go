@@ -112,9 +112,12 @@ func (m *Manager) newOfflineDomain(c *cluster, g *guest, d details) platform.Dom
 	c.applyHA(&dom, written)
 	managed.ReadRules(&dom, written)
 	m.applyProtection(c, &dom, g, d)
-	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" && !m.isRemote() {
+	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" {
 		dom.LocalDisks = fmt.Sprintf("the token cannot see whether its storage %s is shared: "+
 			"use --with-disks, or give the token Datastore.Audit", d.volumes.unknownStorage)
+		if m.isRemote() {
+			dom.LocalDisks = "its storage " + d.volumes.unknownStorage + " may be local"
+		}
 	}
 	return dom
 }

@@ -96,8 +96,9 @@ func (m *Manager) describeProtection(c *cluster, vmid word) safety.Protection {
 func (m *Manager) applyProtection(c *cluster, dom *platform.Domain, g *guest, d details) {
 	p := m.describeProtection(c, g.VMID)
 	d.addToDomain(dom, g, p.HasReplica())
-	if m.isRemote() { // an assessment has no such flag
-		dom.LocalDisks = strings.Replace(dom.LocalDisks, offerDiskFlag, "replicate it, move it to shared storage", 1)
+	if m.isRemote() { // an assessment has neither that flag nor the installed guide
+		dom.LocalDisks = strings.Replace(dom.LocalDisks, offerDiskFlag, "move it to shared storage", 1)
+		dom.FailoverBlocker = strings.TrimSuffix(dom.FailoverBlocker, ": "+grantAudit)
 	}
 	p.Apply(dom)
 	for _, node := range p.Hosts {
