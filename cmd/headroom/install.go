@@ -32,7 +32,7 @@ type installCmd struct {
 }
 
 const installLong = `Install the Debian package on hosts, join them to a cluster, and issue your operator
-certificate. On Proxmox VE, also create a read-only API token for each node. New hosts start
+certificate. ` + install.TokenHelp + ` New hosts start
 in mode advise, and migrate nothing.
 
 The command inspects all hosts, shows what it will change, and asks first. Repeat it after a
