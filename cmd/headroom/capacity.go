@@ -97,7 +97,8 @@ func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 	}{r.Capacity, r.Findings}
 	doubts := historytext.ListDoubts(&r.Findings)
 	err = c.printResult(answer, func(w *tabwriter.Writer) {
-		writeCapacity(w, &r.Capacity, float64(c.idleWatts), c.verbose, doubts...)
+		writeFailoverVerdict(w, &r.Capacity, historytext.SummarizeFailover(&r.Capacity), doubts)
+		writeCapacityDetails(w, &r.Capacity, float64(c.idleWatts), c.verbose)
 		writeLimits(w, historytext.ListAgentlessLimits(&r.Findings), historytext.DescribeNextStep(&r.Findings))
 	})
 	if err == nil && c.check && (!r.Capacity.Fits || len(doubts) > 0) {
@@ -151,14 +152,22 @@ const checkingCapacity = "Checking N+1, the runway and spare hosts"
 // shownReasons is how many VMs of one host or zone are explained if the list is long.
 const shownReasons = 2
 
-func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool, doubts ...string) {
+func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
+	writeFailoverVerdict(w, c, c.Summary(), nil)
+	writeCapacityDetails(w, c, idleWatts, verbose)
+}
+
+func writeFailoverVerdict(w io.Writer, c *api.Capacity, summary string, doubts []string) {
 	if c.Scenario != nil {
 		cli.WriteRow(w, "What if: "+c.Scenario.String()+".")
 	}
-	cli.WriteRow(w, strings.TrimSpace(c.Summary()+"\n"+c.DescribeScarcest()))
+	cli.WriteRow(w, strings.TrimSpace(summary+"\n"+c.DescribeScarcest()))
 	for _, doubt := range doubts {
 		cli.WriteRow(w, doubt)
 	}
+}
+
+func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
 	if len(c.Unplaced) > 0 { // the tables would leave them out
 		for i, vm := range c.Unplaced {
 			if verbose || i == 0 {

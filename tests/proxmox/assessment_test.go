@@ -160,7 +160,7 @@ func TestAssessmentNamesWhatIsWrongOrUnknown(t *testing.T) {
 		"snippet":          {withSetting("hookscript", "local:snippets/hook.sh"), "assumed to have those of vm100.", true},
 		"huge pages":       {withSetting("hugepages", "2"), "free huge pages", false},
 		"backup":           {withSetting("lock", "backup"), "<nil> [] [] []", true},
-		"no statistics":    {func(c *Cluster) { c.guests[100].meanCPU = 0 }, "<nil> [] [] []", true},
+		"no statistics":    {func(c *Cluster) { c.guests[100].meanCPU = 0 }, "CPU demand is unknown: vm100.", true},
 		"storage of one node": {func(c *Cluster) {
 			c.moreStorages = []object{{"storage": "ceph", "type": "rbd", "shared": 1, "nodes": "pve1"}}
 		},
@@ -236,6 +236,50 @@ func TestClusterChangesDuringTheAssessment(t *testing.T) {
 		})
 		if r.Capacity.Fits || len(r.Capacity.Silent) != 1 || r.Findings.VMs != 1 {
 			t.Errorf("after the failure of a node: %+v", r.Capacity)
+		}
+	})
+}
+
+func TestTwoNodesNeedAThirdVote(t *testing.T) {
+	for hasQDevice, want := range map[bool][]string{false: {"pve1", "pve2"}, true: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newPlainPair()
+			c.hasQDevice = hasQDevice
+			if r, err := c.assess(t.Context(), 0); err != nil || !slices.Equal(r.Findings.NeededForQuorum, want) {
+				t.Errorf("QDevice %v: %v, %+v", hasQDevice, err, r.Findings)
+			}
+		})
+	}
+}
+
+func TestVersion8SizesMemoryOnlyWithABalloonDriver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPlainPair()
+		c.version, c.rrdAge = 8, 0
+		for _, g := range c.listAll() {
+			g.usedMiB, g.peakCPU = 2048, 1
+		}
+		c.guests[100].config["balloon"] = 0
+		r := assessWith(t, c, func(*http.Request) error { return nil })
+		oversized := r.Report.Assessment.Oversized
+		if len(oversized) != 1 || oversized[0].Name != "vm101" || !strings.Contains(fmt.Sprint(r.Findings.Unknowns), "their use: vm100.") {
+			t.Errorf("%+v, %v", oversized, r.Findings.Unknowns)
+		}
+	})
+}
+
+func TestEarlyVersion9IsNotTakenForVersion8(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPlainPair()
+		c.hasCoarseMonth, c.rrdAge = true, 0
+		r := assessWith(t, c, func(r *http.Request) error {
+			if r.URL.Query().Get("timeframe") == "day" {
+				t.Error("single minutes replace the week's means")
+			}
+			return nil
+		})
+		if got := r.Findings.Unknowns; len(got) != 1 || !strings.Contains(got[0].Text, "6-hour means") {
+			t.Error(got)
 		}
 	})
 }

@@ -89,6 +89,8 @@ type state struct {
 	// containers are by vmid.
 	containers        map[int]*guest
 	createdContainers int
+	// hasCoarseMonth is true of pve-cluster 9.0.3 to 9.0.6.
+	hasCoarseMonth bool
 	// rrdAge limits the rows of the RRD; 0: nothing does.
 	rrdAge     time.Duration
 	hasQDevice bool

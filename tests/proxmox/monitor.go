@@ -15,7 +15,7 @@ func describeFully(g *guest) object {
 	}
 	memory := g.memoryMiB << 20
 	balloon := object{"actual": memory, "max_mem": memory}
-	if !g.isPaused {
+	if !g.isPaused && g.config["balloon"] != 0 {
 		maps.Copy(balloon, object{"total_mem": memory, "free_mem": memory / 2, "mem_swapped_in": 0, "mem_swapped_out": 0, "last_update": time.Now().Unix()})
 	}
 	out["balloon"], out["ballooninfo"] = memory, balloon

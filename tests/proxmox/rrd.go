@@ -25,6 +25,9 @@ type encodedReply []byte
 // encodeRows calls addFields for the period of each row, in Unix time. Each field begins with a comma.
 func (c *Cluster) encodeRows(r *request, addFields func(text []byte, from, to int64) []byte) encodedReply {
 	frame := rrdFrames[c.version][r.FormValue("timeframe")]
+	if c.hasCoarseMonth && r.FormValue("timeframe") == "month" {
+		frame = rrdFrame{6 * 3600, 121}
+	}
 	if c.rrdAge > 0 && frame.step > 0 {
 		frame.rows = min(frame.rows, int64(c.rrdAge.Seconds())/frame.step)
 	}

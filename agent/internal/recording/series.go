@@ -50,6 +50,16 @@ func (s Series) Average(until time.Time, period time.Duration) (mean float64) {
 	return mean
 }
 
+// HasValueSince reports whether any step from a time on is known.
+func (s Series) HasValueSince(from time.Time) bool {
+	for n := stepOf(from); n < s.first+int64(len(s.values)); n++ {
+		if !math.IsNaN(s.atStep(n)) {
+			return true
+		}
+	}
+	return false
+}
+
 func (s Series) atStep(n int64) float64 {
 	if n < s.first || n-s.first >= int64(len(s.values)) {
 		return math.NaN()

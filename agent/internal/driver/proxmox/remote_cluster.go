@@ -73,6 +73,9 @@ func ReadRemote(ctx context.Context, request agentless.Request) (*recording.Clus
 		managers[n.Name] = n.manager
 	}
 	out.DetailedSince, out.Unknowns = r.findDetailedSince(), r.listUnknowns(ctx)
+	if request.ReportPeriod > 0 { // last, because checkGrowth can use rough figures
+		out.Unknowns = append(out.Unknowns, r.discardRoughMemory(ctx)...)
+	}
 	return out, managers, nil
 }
 
@@ -160,8 +163,11 @@ func (r *clusterReader) assumeHiddenBridges() {
 	}
 }
 
-func (r *clusterReader) hasCoarseRows() bool {
-	return slices.ContainsFunc(r.nodes, func(n *remoteNode) bool { return n.hasCoarseRows })
+func (r *clusterReader) findMonthStep() (longest time.Duration) {
+	for _, n := range r.nodes {
+		longest = max(longest, n.monthStep)
+	}
+	return longest
 }
 
 func (r *clusterReader) findDetailedSince() time.Time {
@@ -169,7 +175,7 @@ func (r *clusterReader) findDetailedSince() time.Time {
 	for _, n := range r.nodes {
 		longest = max(longest, n.historyLength)
 	}
-	if r.hasCoarseRows() {
+	if r.findMonthStep() > maxRowStep {
 		longest = min(longest, 7*units.Day)
 	}
 	return r.began.Add(-min(longest, recording.Length))

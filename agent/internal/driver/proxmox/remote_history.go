@@ -53,9 +53,17 @@ func newSeries(now time.Time, figureOf func(row) float64, lists ...[]row) record
 	return series
 }
 
-// isCoarse reports whether rows begin in version 8, also on a node that was upgraded since.
-func isCoarse(rows []row) bool {
-	return len(rows) > 1 && rows[1].Time.asTime().Sub(rows[0].Time.asTime()) > maxRowStep
+// findFirstStep may return that of version 8 on a node that was upgraded since.
+func findFirstStep(rows []row) time.Duration {
+	if len(rows) < 2 {
+		return 0
+	}
+	return rows[1].Time.asTime().Sub(rows[0].Time.asTime())
+}
+
+// needsFinerRows reports whether the latest rows are missing, or too long to show the course of a day.
+func needsFinerRows(rows []row) bool {
+	return len(rows) < 2 || findFirstStep(rows[len(rows)-2:]) > maxRowStep
 }
 
 func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Guest, error) {
@@ -74,9 +82,17 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 	out := &recording.Guest{ResidentMiB: float64(g.findResidentBytes()) / units.MiB, UsedMiB: newSeries(now, row.findUsedMiB, month)}
 	out.Cores.Month = newSeries(now, row.findCores, month)
 	out.Cores.Week = out.Cores.Month
-	n.hasCoarseRows = n.hasCoarseRows || isCoarse(month)
-	if len(month) < 2 || isCoarse(month[len(month)-2:]) {
-		out.Cores.Week = newSeries(now, row.findCores, fetchRows("cf=AVERAGE&timeframe=week"), fetchRows("cf=AVERAGE&timeframe=day"))
+	n.monthStep = max(n.monthStep, findFirstStep(month))
+	if needsFinerRows(month) {
+		week := fetchRows("cf=AVERAGE&timeframe=week")
+		var day []row
+		if needsFinerRows(week) { // otherwise single minutes would replace the means of half hours
+			day = fetchRows("cf=AVERAGE&timeframe=day")
+		}
+		out.Cores.Week = newSeries(now, row.findCores, week, day)
+	}
+	if !out.Cores.Week.HasValueSince(now.Add(-7 * units.Day)) {
+		n.unrecorded = append(n.unrecorded, g.id)
 	}
 	var peak memoryPeak
 	if g.isContainer {
@@ -107,6 +123,25 @@ func recordPeaks(now time.Time, out *recording.Guest, g *guest, peaks []row) {
 	}
 	out.PeakCores = newSeries(now, row.findCores, peaks)
 	out.PeakMiB = newSeries(now, row.findUsedMiB, peaks)
+}
+
+// discardRoughMemory returns the names of the VMs whose memory use it discards. Unless a balloon driver reports,
+// version 8 records a VM's size times the resident share of QEMU's address space, which can be far below its use.
+func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string) {
+	list, _ := n.manager.list.Last()
+	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return g.HostMemory > 0 })
+	if len(vms) == 0 {
+		return nil
+	}
+	statuses, _ := getFromAPI[[]monitorStatus](ctx, n.manager, n.path()+"/qemu?full=1") // without them, no driver is known
+	for _, g := range vms {
+		hasDriver := slices.ContainsFunc(statuses, func(s monitorStatus) bool { return s.PID == g.PID && s.Balloon.Free != nil })
+		if recorded := n.Guests[g.id]; recorded != nil && !hasDriver {
+			recorded.UsedMiB = recording.Series{}
+			discarded = append(discarded, string(g.Name))
+		}
+	}
+	return discarded
 }
 
 func (n *remoteNode) recordPools(ctx context.Context) error {

@@ -38,7 +38,10 @@ type remoteNode struct {
 	whyStaysOn string
 
 	historyLength time.Duration
-	hasCoarseRows bool
+	// monthStep is the longest step in the guests' months.
+	monthStep time.Duration
+	// unrecorded has the Domain.ID of each guest without statistics.
+	unrecorded []string
 	// usedMiB includes the guests that no longer run.
 	usedMiB recording.Series
 }
@@ -154,9 +157,11 @@ func (n *remoteNode) readStatistics(ctx context.Context) (err error) {
 	if _, err := m.Domains(ctx); err != nil {
 		return err
 	}
-	if _, err := m.HostInfo(ctx); err != nil {
+	info, err := m.HostInfo(ctx)
+	if err != nil {
 		return err
 	}
+	n.IsNeededForQuorum = info.SpareVotes != nil && *info.SpareVotes == 0
 	list, _ := m.list.Last()
 	for _, g := range list.listActive() {
 		if err := m.readDetails(ctx, n.Name, &g); err != nil && !isNotHere(err) {

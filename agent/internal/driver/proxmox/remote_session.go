@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -140,13 +141,24 @@ func (s *session) explainFailure(err error) error {
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		fingerprint := strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(untrusted.UnverifiedCertificates[0].Raw)), " ", ":")
 		return fmt.Errorf("the certificate of %s is not trusted (%w), so the token was not sent. "+
-			"Give --proxmox-ca with a copy of /etc/pve/pve-root-ca.pem. Or, if `pvenode cert info` on that node shows this fingerprint, "+
-			"give --proxmox-fingerprint %s", s.server, untrusted.Err, fingerprint)
+			"%s. Or, if `pvenode cert info` on that node shows this fingerprint, "+
+			"give --proxmox-fingerprint %s", s.server, untrusted.Err, adviseTrust(untrusted.Err), fingerprint)
 	}
 	if errors.Is(err, context.DeadlineExceeded) && !rest.WasNotSent(err) {
 		return fmt.Errorf("a request through %s got no answer in %v; look for a hanging storage with `pvesm status`", s.server, rest.Timeout)
 	}
 	return fmt.Errorf("cannot reach %s: %w; check the address and the port, or name another node", s.server, err)
+}
+
+// adviseTrust names a CA only where one can help. A certificate from ACME lacks the node's short name and address.
+func adviseTrust(err error) string {
+	if _, hasOtherName := errors.AsType[x509.HostnameError](err); hasOtherName {
+		return "Give --proxmox with a name or address that the certificate lists"
+	}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return "Check this machine's clock, or renew the certificate"
+	}
+	return "Give --proxmox-ca with the CA that issued it, by default a copy of /etc/pve/pve-root-ca.pem"
 }
 
 func (s *session) explainRefusal(answer rest.Answer) string {

@@ -1,11 +1,13 @@
 package proxmox
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
 	"net/http"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,6 +43,18 @@ func TestServerAddresses(t *testing.T) {
 	} {
 		if got, err := parseServer(text); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q: %q, %v", text, got, err)
+		}
+	}
+}
+
+func TestAdviceFitsTheCertificate(t *testing.T) {
+	for want, err := range map[string]error{
+		"a name or address": x509.HostnameError{},
+		"renew":             x509.CertificateInvalidError{Reason: x509.Expired},
+		"--proxmox-ca":      x509.UnknownAuthorityError{},
+	} {
+		if got := adviseTrust(err); !strings.Contains(got, want) {
+			t.Errorf("%T: %s", err, got)
 		}
 	}
 }

@@ -26,7 +26,8 @@ func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.
 		}
 	}
 	if !r.privileges.showsStorages() {
-		addDoubt(agentless.SubjectStorage, "The token lacks Datastore.Audit, so full storages are not shown, and disks count as local; "+r.adviseGrant()+".")
+		addDoubt(agentless.SubjectStorage, "The token lacks Datastore.Audit, so full storages are not shown, all disks count as local for N+1, "+
+			"and VMs that seem able to migrate may have local disks; "+r.adviseGrant()+".")
 	}
 	if r.privileges.showsBridges() {
 		addIfAny(agentless.SubjectNetworks, "Guests use bridges that the API does not list, and every node is assumed to have them: %s.", r.hiddenBridges)
@@ -45,12 +46,31 @@ func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.
 		}))
 	addIfAny(agentless.SubjectCPUModels, "Processors with different names and equal features are assumed to be one model, for the CPU type host of %s.",
 		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return dom.CPUModel != "" && r.hasAssumedTwin(m.remote) }))
-	if r.hasCoarseRows() {
+	addIfAny(agentless.SubjectHistory, "Proxmox VE has no statistics of the last week for these guests, so their CPU demand is unknown: %s. "+
+		"Unless they have just started, see `systemctl status pvestatd rrdcached` on their nodes.",
+		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return slices.Contains(m.remote.unrecorded, dom.ID) }))
+	switch step := r.findMonthStep(); {
+	case step >= longestRow:
 		unknowns = append(unknowns, agentless.Unknown{Subject: agentless.SubjectHistory,
 			Text: "Proxmox VE 8 keeps 30-minute means for only 35 hours. So the report covers at most a week, N+1 and balancing use its 3-hour means, " +
 				"and the runway uses 12-hour means. CPU peaks are understated, but not for the VMs' sizes."})
+	case step > maxRowStep:
+		unknowns = append(unknowns, agentless.Unknown{Subject: agentless.SubjectHistory,
+			Text: fmt.Sprintf("This version shows a month only in %.0f-hour means, which the runway uses. The report covers at most a week.", step.Hours())})
 	}
 	return append(unknowns, r.checkGrowth()...)
+}
+
+func (r *clusterReader) discardRoughMemory(ctx context.Context) []agentless.Unknown {
+	var discarded []string
+	for _, n := range r.nodes {
+		discarded = append(discarded, n.discardRoughMemory(ctx)...)
+	}
+	if len(discarded) == 0 {
+		return nil
+	}
+	text := "The memory size of these VMs is not judged, because no balloon driver reports their use: " + names.ListFew(discarded) + "."
+	return []agentless.Unknown{{Subject: agentless.SubjectSizes, Text: text}}
 }
 
 // checkGrowth notices guests that have replaced others, which look like growth because the others' history is not read.

@@ -22,23 +22,29 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	out.Risks = slices.Clone(out.Findings)
 	out.addBalancing(a)
 	out.Benefit = slices.Clone(out.Findings[len(out.Risks):])
-	out.Findings = slices.Concat([]string{r.Capacity.Summary()}, out.Risks, r.Capacity.Runway.Explain(), out.Benefit)
+	out.Findings = slices.Concat([]string{SummarizeFailover(&r.Capacity)}, out.Risks, r.Capacity.Runway.Explain(), out.Benefit)
 	out.addSizes(a)
 	if a.SizedVMs > 0 && len(a.Oversized) == 0 {
 		out.addFinding("No VM is clearly oversized.")
 	}
 	out.addMobility(found)
 	out.Limits = append(ListAgentlessLimits(found), out.Limits...)
+	if young := r.Capacity.YoungVMs + r.Capacity.YoungContainers; young > 0 {
+		out.Limits = append(out.Limits, fmt.Sprintf("Guests with less than a week of statistics: %d. N+1 may miss their peaks.", young))
+	}
 	out.Tables = []Table{tabulateAssessedHosts(r)}
 	var plan Plan
 	if AwaitsOperator(a.Plan) {
 		plan = DescribePlan(a.Plan)
 		plan.Steps.Title = "Migrations that headroom would advise"
-		plan.Steps.Note = "Gain and cost are in core-seconds. Times assume copies at 500 MB/s, or at the cluster's limit."
+		plan.Steps.Note = "Gain and cost are in core-seconds. Times assume copies at 500 MB/s, or at the cluster's limit. " +
+			"How fast the VMs change their memory is unknown, so a busy one takes longer, with more downtime."
 	}
+	oversized := tabulateOversized(a.Oversized)
+	oversized.Note = explainSuggestion("a month")
 	_, _, growing := a.ListGuests()
 	for _, t := range []Table{tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage),
-		tabulateOversized(a.Oversized), tabulateGrowing(growing), plan.Steps} {
+		oversized, tabulateGrowing(growing), plan.Steps} {
 		t.limitRows(rows)
 		out.Tables = append(out.Tables, t)
 	}
@@ -46,8 +52,30 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	return out
 }
 
+// SummarizeFailover returns the N+1 verdict of an assessment. N+1 does not hold with exceptions if every guest is one,
+// as is usual without shared storage.
+func SummarizeFailover(c *api.Capacity) string {
+	guests, tied := 0, 0
+	for _, loss := range c.Hosts {
+		guests += loss.VMs + loss.Containers
+		for _, vm := range loss.Homeless {
+			if vm.IsTied {
+				tied++
+			}
+		}
+	}
+	if guests > 0 && tied == guests && len(c.Silent)+len(c.Unplaced) == 0 {
+		return "N+1 not met: no guest could restart on another host."
+	}
+	return c.Summary()
+}
+
 // ListDoubts returns the sentences that qualify the N+1 verdict of an assessment.
 func ListDoubts(f *agentless.Findings) (sentences []string) {
+	if len(f.NeededForQuorum) > 0 {
+		sentences = append(sentences, "Uncertain: The cluster loses its majority if one of these hosts fails: "+strings.Join(f.NeededForQuorum, ", ")+". "+
+			"No guest can start then, unless corosync has an option such as two_node. It needs another voter, such as a QDevice: see `pvecm status`.")
+	}
 	for _, u := range f.Unknowns {
 		if u.AffectsFailover {
 			sentences = append(sentences, "Uncertain: "+u.Text)
@@ -80,7 +108,7 @@ func DescribeNextStep(f *agentless.Findings) string {
 	if slices.ContainsFunc(f.Hosts, func(name string) bool { return !plainHostName.MatchString(name) }) {
 		targets = "HOST..."
 	}
-	return "Build the package with `make deb`, and run `headroom install " + targets + "`. " +
+	return "Build and install the package as in docs/guide/install.md, and run `headroom install " + targets + "`. " +
 		"The agents measure and advise, and migrate nothing until you allow it."
 }
 
@@ -115,8 +143,8 @@ func (r *Report) addLowStorage(pools []api.StoragePool) {
 	if len(low) > maxListed {
 		r.addFinding("Further storage problems: %d.", len(low)-maxListed)
 	}
-	if len(low) == 0 && len(pools) > 0 {
-		r.addFinding("No storage for guests is running out of space.")
+	if len(low) == 0 && slices.ContainsFunc(pools, func(p api.StoragePool) bool { return p.Unknown == "" }) {
+		r.addFinding("No storage for guests reports that it is running out of space.")
 	}
 }
 
@@ -149,7 +177,7 @@ func (r *Report) addBalancing(a *api.Assessment) {
 	case IsClear(b):
 		r.addFinding("That placement would have added an estimated %s of CPU wait in this period.", display.CoreTime(-b.SavedCS))
 	case b != nil:
-		r.addFinding("The statistics show no CPU wait that this would have saved.")
+		r.addFinding("The recorded means show no overload that this would have prevented, but they hide short peaks.")
 	}
 }
 

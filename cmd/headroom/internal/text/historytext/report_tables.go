@@ -72,7 +72,7 @@ func tabulateWaits(list []api.Consumer) Table {
 
 func tabulateOversized(list []api.OversizedVM) Table {
 	t := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},
-		Note: "The suggestion is the peak of up to 90 days plus 30 %. It does not cover rarer peaks, or the guest's page cache."}
+		Note: explainSuggestion("90 days")}
 	describeSize := func(vcpus int, memory float64) string {
 		return display.Count(vcpus, "vCPU") + ", " + display.Memory(memory)
 	}
@@ -84,6 +84,10 @@ func tabulateOversized(list []api.OversizedVM) Table {
 		t.addRow(o.VM, o.Name, describeSize(o.VCPUs, o.MemoryMiB), peak, describeSize(o.SuggestedVCPUs, o.SuggestedMiB), fmt.Sprintf("%.0f days", o.Days))
 	}
 	return t
+}
+
+func explainSuggestion(period string) string {
+	return "The suggestion is the peak of up to " + period + " plus 30 %. It does not cover rarer peaks, or the guest's page cache."
 }
 
 func tabulateGrowing(list []api.GrowingVM) Table {
