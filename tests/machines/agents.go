@@ -11,10 +11,10 @@ import (
 	"headroom/agent/api"
 )
 
-// agentSettings is the configuration of an agent in a cluster. The agent knows the demand
+// AgentSettings is the configuration of an agent in a cluster. The agent knows the demand
 // of a new VM after seconds, and has patience with emulated processors. The guests' kernel is
 // at the same place on every machine.
-const agentSettings = `[libvirt]
+const AgentSettings = `[libvirt]
 timeout = "30s"
 shared_paths = ["/var/lib/libvirt/images"]
 [forecast]
@@ -33,7 +33,7 @@ stable_after = "5s"
 
 // JoinAgents makes one cluster of the agents on all machines, as docs/guide/install.md
 // describes it for an installation by hand, and returns when each of them may move VMs.
-func (g *Group) JoinAgents(ctx context.Context) error { return g.JoinAgentsWith(ctx, agentSettings) }
+func (g *Group) JoinAgents(ctx context.Context) error { return g.JoinAgentsWith(ctx, AgentSettings) }
 
 // JoinAgentsWith is JoinAgents with other common settings, in TOML.
 func (g *Group) JoinAgentsWith(ctx context.Context, settings string) error {
@@ -70,7 +70,21 @@ func (m *Machine) joinCluster(ctx context.Context, token string) (err error) {
 			break
 		}
 	}
+	if err != nil && strings.Contains(err.Error(), "not yet in the cluster") {
+		return m.waitForPeer(ctx)
+	}
 	return err
+}
+
+// waitForPeer waits longer than `headroom join`: the first start of an emulated peer's agent can take more than its minute.
+func (m *Machine) waitForPeer(ctx context.Context) error {
+	return m.retry(ctx, func() error {
+		s, err := m.Status(ctx)
+		if err == nil && s.Mesh.Alive < 2 {
+			err = fmt.Errorf("the agent reaches no other host: %+v", s.Mesh)
+		}
+		return err
+	})
 }
 
 // Status returns what the machine's agent says about itself.

@@ -33,7 +33,7 @@ func TestClusterOnDebian(t *testing.T) {
 
 	home, other := first, second
 	t.Run("upgrade", func(t *testing.T) {
-		run(t, home, buildNextPackage)
+		copyNextPackage(t, home)
 		attempt := startCopy(t, home, other)
 		if _, err := home.Run(t.Context(), "apt-get install -qy ./next.deb"); err != nil { // the old agent may wait for the copy
 			t.Fatal(err)

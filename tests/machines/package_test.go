@@ -30,8 +30,13 @@ func requireMachines(t *testing.T) {
 const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 	printf '[Service]\nTimerSlackNSec=50ms\n' > /etc/systemd/system/headroom.service.d/timers.conf`
 
-// collectGarbageLater spares the short-lived commands most runs of Go's garbage collector. The agent keeps the default.
-const collectGarbageLater = "sed -i '1i export GOGC=800' /root/.bashrc"
+// lightenCommands spares the short-lived commands most runs of Go's garbage collector, and its spinning threads.
+// The agent keeps the defaults.
+const lightenCommands = "sed -i '1i export GOGC=800 GOMAXPROCS=1' /root/.bashrc"
+
+// postponeAgent keeps the next installation from starting the agent, which `headroom join` would restart at once.
+const postponeAgent = `printf '#!/bin/sh\ncase "$*" in *headroom.service*) rm "$0"; exit 101; esac\n' >/usr/sbin/policy-rc.d &&
+	chmod +x /usr/sbin/policy-rc.d`
 
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
@@ -42,7 +47,18 @@ func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 // startPreparedMachines calls prepare before it installs the package. An emulated machine is faster without an agent.
 func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases ...machines.Release) *machines.Group {
 	t.Helper()
-	requireMachines(t)
+	g := startBareMachines(t, releases...)
+	prepare(g)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+	defer cancel()
+	if err := g.Install(ctx, findPackage(t)); err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func findPackage(t *testing.T) string {
+	t.Helper()
 	deb, err := filepath.Abs("../../dist/headroom.deb")
 	if err != nil {
 		t.Fatal(err)
@@ -50,6 +66,14 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 	if _, err := os.Stat(deb); err != nil {
 		t.Fatalf("the package is missing: run `make deb`: %v", err)
 	}
+	return deb
+}
+
+// startBareMachines starts machines that are ready for the package, or skips.
+func startBareMachines(t *testing.T, releases ...machines.Release) *machines.Group {
+	t.Helper()
+	requireMachines(t)
+	findPackage(t)                                                  // fails before the slow part
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute) // the first time it builds the images
 	defer cancel()
 	g := bootMachines(ctx, t, releases...)
@@ -59,16 +83,11 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 		}
 	})
 	for _, m := range g.Machines() {
-		run(t, m, machines.SkipAptHooks)
-		run(t, m, coalesceTimers)
-		run(t, m, collectGarbageLater)
+		commands := []string{machines.SkipAptHooks, coalesceTimers, lightenCommands}
 		if m.Release != machines.BookwormXen {
-			run(t, m, machines.AvoidFirstCPU)
+			commands = append(commands, machines.AvoidFirstCPU)
 		}
-	}
-	prepare(g)
-	if err := g.Install(ctx, deb); err != nil {
-		t.Fatal(err)
+		run(t, m, strings.Join(commands, " && "))
 	}
 	return g
 }
@@ -76,7 +95,11 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 // startCluster starts machines as startMachines does, and makes one cluster of their agents.
 func startCluster(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
-	g := startMachines(t, releases...)
+	g := startPreparedMachines(t, func(g *machines.Group) {
+		for _, m := range g.Machines() {
+			run(t, m, postponeAgent)
+		}
+	}, releases...)
 	if err := g.JoinAgents(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -159,44 +182,38 @@ func waitUntil(t *testing.T, limit time.Duration, check func(context.Context) er
 	}
 }
 
-// buildNextPackage makes next.deb on a machine: the package with a higher version and other
-// default settings.
-const buildNextPackage = "dpkg-deb -R headroom.deb next && sed -i 's/^Version:.*/Version: 999-1/' next/DEBIAN/control && " +
-	"find next -name headroom.toml -exec sed -i '$a # more' {} + && dpkg-deb -Znone -b next next.deb"
-
-// checkRemoteAccess runs the first commands of docs/guide/operators.md, on the machine that has run `headroom invite`.
-func checkRemoteAccess(t *testing.T, hv1, hv2 *machines.Machine) {
+// copyNextPackage gives a machine next.deb: the package with a higher version and other default settings.
+func copyNextPackage(t *testing.T, m *machines.Machine) {
 	t.Helper()
-	const home = "export HOME=/root; cd; "
-	run(t, hv1, home+"headroom cert operator ann")
-	waitFor(t, hv1, 3*time.Minute, home+"headroom status --on hv2 | grep -q 'Hypervisor:.*, connected'")
-	waitFor(t, hv1, 3*time.Minute, home+"headroom drain --on hv2 --wait | grep -q 'hv2 is drained and empty'")
-	waitFor(t, hv1, time.Minute, home+"headroom undrain --on hv2")
-	if out := run(t, hv2, "headroom audit"); !strings.Contains(out, " ann ") || !strings.Contains(out, hv1.Address()) {
-		t.Errorf("the audit of hv2 does not name ann at %s:\n%s", hv1.Address(), out)
+	build := exec.Command("sh", "-ec", `sed -i 's/^Version:.*/Version: 999-1/' DEBIAN/control
+		echo '# more' >>usr/share/headroom/headroom.toml
+		dpkg-deb -Zzstd -z3 -b . ../next.deb`)
+	build.Dir = unpackPackage(t)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
-	waitFor(t, hv1, time.Minute, home+"headroom cert operator ann --revoke")
-	waitFor(t, hv1, time.Minute, home+"headroom status --on hv2 2>&1 | grep -q 'it was revoked'")
-	run(t, hv1, "rm /root/.config/headroom/operator.pem")
+	if err := m.CopyTo(t.Context(), filepath.Join(build.Dir, "../next.deb"), "/root/next.deb"); err != nil {
+		t.Fatal(err)
+	}
 }
 
-// TestPackageOnDebian goes through the life of the package on bare hypervisors, as a user
-// of apt sees it.
+// TestPackageOnDebian goes through the life of the package on bare hypervisors, from `headroom install`
+// to the purge.
 func TestPackageOnDebian(t *testing.T) {
-	g := startCluster(t, machines.Bookworm, machines.Trixie)
+	g := startBareMachines(t, machines.Bookworm, machines.Trixie)
+	w := installOverSSH(t, g)
+	waitReady(t, g.Machines()...)
 	for _, m := range g.Machines() {
 		waitFor(t, m, time.Minute, "headroom members | grep -c alive | grep -qx 2")
 	}
-	checkRemoteAccess(t, g.Machine(1), g.Machine(2))
-	for _, m := range g.Machines() {
-		if out := run(t, m, "headroom leave && headroom status"); !strings.Contains(out, "has left cluster machines") {
-			t.Errorf("headroom leave says\n%s", out)
-		}
-	}
+	w.checkRemoteAccess(t)
 	for _, m := range g.Machines() {
 		t.Run(string(m.Release), func(t *testing.T) {
 			t.Parallel()
-			// The agent answers when apt returns, without any configuration.
+			if out := run(t, m, "headroom leave"); !strings.Contains(out, "has left cluster machines") {
+				t.Errorf("headroom leave says\n%s", out)
+			}
+			// The agent answers without a cluster.
 			if out := run(t, m, "headroom status | tr -s ' '"); !strings.Contains(out, "Mode: advise") {
 				t.Errorf("headroom status says\n%s\nwant mode advise", out)
 			}
@@ -220,7 +237,8 @@ func TestPackageOnDebian(t *testing.T) {
 			// An upgrade keeps a changed configuration without a question, and restarts the agent.
 			before := run(t, m, "systemctl show -P MainPID headroom")
 			run(t, m, `sed -i 's/^mode = .*/mode = "approve"/' /etc/headroom/headroom.toml`)
-			run(t, m, buildNextPackage+" && apt-get install -qy ./next.deb < /dev/null")
+			copyNextPackage(t, m)
+			run(t, m, "apt-get install -qy ./next.deb < /dev/null")
 			if after := run(t, m, "systemctl show -P MainPID headroom"); after == before || strings.TrimSpace(after) == "0" {
 				t.Errorf("after the upgrade the agent has PID %s, before %s", after, before)
 			}
