@@ -7,8 +7,13 @@ import (
 )
 
 func TestVMThatIsTooLargeForEveryHostIsToldSo(t *testing.T) {
+	t.Run("now", func(t *testing.T) { checkOversizeIsNamed(t, demandShape{level: 0.9, spread: 0.01}) })
+	t.Run("by its forecast", func(t *testing.T) { checkOversizeIsNamed(t, demandShape{level: 0.3, slope: 0.02, spread: 0.01}) })
+}
+
+func checkOversizeIsNamed(t *testing.T, shape demandShape) {
 	h, peer, p := hostUnderPressure()
-	h.VMs[1] = testVM("web", 128, demandShape{level: 0.9, spread: 0.01})
+	h.VMs[1] = testVM("web", 128, shape)
 	h.VMs = h.VMs[1:]
 	for _, isDraining := range []bool{false, true} {
 		peer.Draining = isDraining
