@@ -48,7 +48,9 @@ func (c Capacity) listShortZones() (zones []string) {
 func (c Capacity) Summary() string {
 	needed, zones := c.listShortHosts(), c.listShortZones()
 	var tied []string
+	guests := 0
 	for _, l := range c.Hosts {
+		guests += l.VMs + l.Containers
 		for _, vm := range l.Homeless {
 			tied = append(tied, vm.Name)
 		}
@@ -62,6 +64,8 @@ func (c Capacity) Summary() string {
 		return fmt.Sprintf("N+1 not met: even with all hosts up, there is no place for %s.", countNoun(len(c.Unplaced), "VM"))
 	case len(needed) == 0 && len(zones) > 0:
 		return "N+1 not met for zones: the cluster cannot tolerate the failure of " + names.ListFew(zones) + "."
+	case len(needed) == 0 && len(tied) > 0 && len(tied) == guests:
+		return "N+1 holds for no guest: a pin, a host rule, anti-affinity, or local disks or devices tie each one to its host."
 	case len(needed) == 0 && len(tied) > 0:
 		return "N+1 holds except for VMs that a pin, a host rule, anti-affinity, or local disks or devices tie to their hosts: " + names.ListFew(tied) + "."
 	case len(needed) == 0:

@@ -97,7 +97,7 @@ func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 	}{r.Capacity, r.Findings}
 	doubts := historytext.ListDoubts(&r.Findings)
 	err = c.printResult(answer, func(w *tabwriter.Writer) {
-		writeFailoverVerdict(w, &r.Capacity, historytext.SummarizeFailover(&r.Capacity), doubts)
+		writeFailoverVerdict(w, &r.Capacity, doubts)
 		writeCapacityDetails(w, &r.Capacity, float64(c.idleWatts), c.verbose)
 		writeLimits(w, historytext.ListAgentlessLimits(&r.Findings), historytext.DescribeNextStep(&r.Findings))
 	})
@@ -153,15 +153,15 @@ const checkingCapacity = "Checking N+1, the runway and spare hosts"
 const shownReasons = 2
 
 func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
-	writeFailoverVerdict(w, c, c.Summary(), nil)
+	writeFailoverVerdict(w, c, nil)
 	writeCapacityDetails(w, c, idleWatts, verbose)
 }
 
-func writeFailoverVerdict(w io.Writer, c *api.Capacity, summary string, doubts []string) {
+func writeFailoverVerdict(w io.Writer, c *api.Capacity, doubts []string) {
 	if c.Scenario != nil {
 		cli.WriteRow(w, "What if: "+c.Scenario.String()+".")
 	}
-	cli.WriteRow(w, strings.TrimSpace(summary+"\n"+c.DescribeScarcest()))
+	cli.WriteRow(w, strings.TrimSpace(c.Summary()+"\n"+c.DescribeScarcest()))
 	for _, doubt := range doubts {
 		cli.WriteRow(w, doubt)
 	}

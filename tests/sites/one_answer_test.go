@@ -113,8 +113,14 @@ func TestOneReplicaOnEachHostIsNoShortage(t *testing.T) {
 		time.Sleep(15 * time.Minute)
 		codes := slices.Compact(s.Hosts[0].listProblemCodes())
 		summary := Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil).Summary()
-		if !slices.Equal(codes, []string{"vm_tied_to_host"}) || !strings.HasPrefix(summary, "N+1 holds except") {
+		if !slices.Equal(codes, []string{"vm_tied_to_host"}) || !strings.HasPrefix(summary, "N+1 holds for no guest") {
 			s.T.Errorf("health lists %v, and capacity says %q", codes, summary)
+		}
+		s.Hosts[0].AddVM(newVM("web", 4, 0.3))
+		time.Sleep(5 * time.Minute)
+		summary = Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil).Summary()
+		if !strings.HasPrefix(summary, "N+1 holds except") {
+			s.T.Errorf("with a VM that can fail over, capacity says %q", summary)
 		}
 	})
 }

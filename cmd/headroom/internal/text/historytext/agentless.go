@@ -22,7 +22,7 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	out.Risks = slices.Clone(out.Findings)
 	out.addBalancing(a)
 	out.Benefit = slices.Clone(out.Findings[len(out.Risks):])
-	out.Findings = slices.Concat([]string{SummarizeFailover(&r.Capacity)}, out.Risks, r.Capacity.Runway.Explain(), out.Benefit)
+	out.Findings = slices.Concat([]string{r.Capacity.Summary()}, out.Risks, r.Capacity.Runway.Explain(), out.Benefit)
 	out.addSizes(a)
 	if a.SizedVMs > 0 && len(a.Oversized) == 0 {
 		out.addFinding("No VM is clearly oversized.")
@@ -50,24 +50,6 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	}
 	out.Tables = append(out.Tables, plan.Hosts)
 	return out
-}
-
-// SummarizeFailover returns the N+1 verdict of an assessment. N+1 does not hold with exceptions if every guest is one,
-// as is usual without shared storage.
-func SummarizeFailover(c *api.Capacity) string {
-	guests, tied := 0, 0
-	for _, loss := range c.Hosts {
-		guests += loss.VMs + loss.Containers
-		for _, vm := range loss.Homeless {
-			if vm.IsTied {
-				tied++
-			}
-		}
-	}
-	if guests > 0 && tied == guests && len(c.Silent)+len(c.Unplaced) == 0 {
-		return "N+1 not met: no guest could restart on another host."
-	}
-	return c.Summary()
 }
 
 // ListDoubts returns the sentences that qualify the N+1 verdict of an assessment.
