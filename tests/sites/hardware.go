@@ -49,6 +49,9 @@ func (d hostDriver) Migrate(ctx context.Context, r hypervisor.MigrateRequest) (h
 	site := d.host.site
 	begun := departure{at: time.Now(), vm: r.ID, from: d.host.Name, to: strings.TrimPrefix(r.DestURI, "sim://"),
 		layout: site.World.Layout()}
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	defer context.AfterFunc(site.lifetime, abort)()
 	result, err := d.Driver.Migrate(ctx, r)
 	if err == nil {
 		site.departures.add(begun)

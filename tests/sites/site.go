@@ -60,6 +60,8 @@ type Site struct {
 	isFlooded atomic.Bool
 	// beforeOff is called just before a host is switched off.
 	beforeOff func(*Host)
+	// lifetime ends the copies that outlast the test. The end of an agent does not.
+	lifetime context.Context
 }
 
 // Host is a host of a Site.
@@ -98,10 +100,13 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 		c.Sampling.Interval, c.Forecast.Warmup, c.Forecast.BootTime = config.DurationOf(5*time.Second), 12, config.DurationOf(0)
 		c.Forecast.Step, c.Forecast.Horizon = config.DurationOf(30*time.Second), 4 // as far ahead as by default
 		c.Planner.ReserveMemoryMiB, c.Planner.ReserveCores, c.Planner.Bandwidth = 0, 0, linkSpeed
+		lifetime, abortCopies := context.WithCancel(context.Background())
+		s.lifetime = lifetime
 		defer func() {
 			for _, h := range s.Hosts {
 				h.StopAgent()
 			}
+			abortCopies()
 			time.Sleep(2 * time.Minute) // for the timers of their connections
 			if methods := s.network.ListOversized(); len(methods) > 0 {
 				t.Errorf("messages of %v are too large for the mesh", methods)
