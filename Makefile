@@ -166,7 +166,7 @@ TRACES ?= $(HEADROOM_TRACES)
 bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes tests/bench/results/planner.md (ARGS='-only sites -tuning' for a part)
 	@$(GO) run ./tests/bench/planner -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/planner.md)
 
-bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes tests/bench/results/replay.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)
+bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes tests/bench/results/replay*.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)
 	@$(GO) run ./tests/bench/replay -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/replay.md)
 
 bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; writes tests/bench/results/foresight.md (ARGS='-only burst -explain' for a part)

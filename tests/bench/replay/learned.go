@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"headroom/tests/bench/report"
@@ -53,19 +55,44 @@ func storeBalloonLimit(cluster *sites.Site, value float64) {
 	}
 }
 
-func showLearnedSection(page *report.Page, results []*resourceResult) {
+const learnedText = "Lost VM-seconds / slow VM-minutes / migrations. The baseline is told where balloons inflate, and agents must learn it. " +
+	"In the second run, all hosts start with the limit that was learned in the first. [The replay](replay.md) has the sites, and counts the first encounter."
+
+// writeLearnedPage shows the sites with balloons. Once all of them are measured, it writes their page beside doc.
+func writeLearnedPage(records []record, doc string) error {
+	page := report.NewPage("Replay with a learned limit", pageSummary, "make bench-replay")
 	rows := ""
-	for _, r := range results {
-		for _, c := range r.Timings {
-			if c.Learned != nil {
-				rows += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", r.Name, c.None, c.Agents, c.Learned, c.Fixed)
-			}
+	for _, recipe := range resourceRecipes {
+		if recipe.balloonsAt == 0 {
+			continue
 		}
+		i := slices.IndexFunc(records, func(r record) bool { return r.Part == recipe.name && r.Resource != nil })
+		if i < 0 {
+			doc = ""
+			continue
+		}
+		page.AddEarlierRuns(records[i].Took)
+		page.AddEarlierCommit(records[i].Commit)
+		rows += formatLearnedRows(records[i].Resource)
 	}
 	if rows == "" {
-		return
+		return nil
 	}
 	const head = "| site | without migrations | first encounter | limit learned | fixed baseline |\n| --- | --: | --: | --: | --: |\n"
-	page.ShowSection("Balloons", "Lost VM-seconds / slow VM-minutes / migrations. The baseline is told where balloons inflate, and agents must learn it. "+
-		"In the second run, all hosts start with the limit that was learned in the first. The other tables have the first encounter.", head+rows)
+	page.ShowSection("Balloons", learnedText, head+rows)
+	if doc == "" {
+		return nil
+	}
+	return page.WriteFile(strings.TrimSuffix(doc, ".md") + "-learned.md")
+}
+
+func formatLearnedRows(r *resourceResult) (rows string) {
+	for _, c := range r.Timings {
+		learned := "no limit was learned"
+		if c.Learned != nil {
+			learned = c.Learned.String()
+		}
+		rows += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", r.Name, c.None, c.Agents, learned, c.Fixed)
+	}
+	return rows
 }

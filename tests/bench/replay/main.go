@@ -2,8 +2,8 @@
 // virtual time. One judge scores their migrations and those of simulated baselines against the true demand.
 //
 // `make bench-replay TRACES=DIR` runs it. DIR has the unpacked traces of recipes, whose names are its parts. With
-// -doc the command writes tests/bench/results/replay.md. With -out, the parts of several runs add up. The last line is a
-// JSON object; a figure that was not measured is null.
+// -doc the command writes tests/bench/results/replay.md and replay-learned.md, each once its parts are measured.
+// With -out, the parts of several runs add up. The last line is a JSON object; a figure that was not measured is null.
 package main
 
 import (
@@ -108,7 +108,11 @@ func (o *options) measure(ctx context.Context, run *runner.Run) (figures, error)
 	measured, err := o.measureParts(ctx, run)
 	records := keepLatest(append(earlier, measured...))
 	run.LacksSections = len(records) < len(listParts()) || o.isTrial()
-	return showRecords(run.Page, records), err
+	f := showRecords(run.Page, records)
+	if err != nil || o.isTrial() {
+		return f, err
+	}
+	return f, writeLearnedPage(records, run.Doc)
 }
 
 // keepLatest returns the last record of each part, in the order of the parts.

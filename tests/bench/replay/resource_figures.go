@@ -177,7 +177,6 @@ func showResourceSections(page *report.Page, results []*resourceResult) {
 	}
 	page.ShowSection("Memory, disk, network and SMT", "Lost VM-seconds / slow VM-minutes / migrations, in mode `auto`, "+
 		"as means over the timings. The range of the single timings is in brackets.", b.String())
-	showLearnedSection(page, results)
 	b.Reset()
 	b.WriteString("| site | trace | day, hour | seed | cores, GiB | mean load, % | |\n| --- | --- | --: | --: | --: | --: | --- |\n")
 	for _, r := range results {
