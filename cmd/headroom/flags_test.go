@@ -197,7 +197,8 @@ func listWords(t *testing.T, cmd *cobra.Command, c sweptCommand) []string {
 		words = slices.DeleteFunc(strings.Fields(cmd.Use)[1:], func(word string) bool { return strings.ContainsAny(word, "[]") })
 	}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		leadsOut := filepath.IsAbs(f.DefValue) || addressUsage.MatchString(f.Usage) && f.Name != "prometheus"
+		isOptionalSource := f.DefValue == "" && (f.Name == "prometheus" || f.Name == "proxmox")
+		leadsOut := filepath.IsAbs(f.DefValue) || addressUsage.MatchString(f.Usage) && !isOptionalSource
 		if leadsOut && !slices.Contains(words, "--"+f.Name) {
 			t.Fatalf("point --%s at something of the test in sweptCommands", f.Name)
 		}
@@ -237,6 +238,9 @@ func (s *sweep) sweepCommand(t *testing.T, cmd *cobra.Command, c sweptCommand) {
 			given := append(slices.Clone(words), "--"+f.Name+"="+value)
 			if strings.HasPrefix(f.Name, "prometheus") || f.Name == "query" || f.Name == "since" && len(words) > 0 && words[0] == "FILE" {
 				given = append([]string{"--prometheus", "URL"}, given[1:]...)
+			}
+			if strings.HasPrefix(f.Name, "proxmox-") {
+				given = append(given, "--proxmox", "URL")
 			}
 			_ = s.run(t, cmd, given, patience) // any error will do
 		}
