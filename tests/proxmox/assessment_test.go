@@ -45,14 +45,14 @@ func TestPlanIncludesHostsWithContainers(t *testing.T) {
 func TestAssessmentGivesAllAnswers(t *testing.T) {
 	for _, version := range []int{8, 9} {
 		synctest.Test(t, func(t *testing.T) {
-			c := Standalone{Nodes: 3, Guests: 21, Version: version}.build()
+			c := Standalone{Nodes: 3, Guests: 21, Version: version}.buildCluster()
 			c.storageGrowth = 30 << 30
 			c.freeSpace = storageSize / 50
 			for _, g := range c.listAll() {
 				g.cores, g.meanCPU, g.peakCPU = 8, 0.13, 1
 			}
 			c.guests[105].peakCPU = 0.3
-			r, err := c.assess(t.Context(), month)
+			r, err := c.assessWithoutAgents(t.Context(), month)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -81,7 +81,7 @@ func TestFinerRecentRowsAreNoGrowth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPlainPair()
 		c.version, c.rrdAge = 8, 0
-		if r, err := c.assess(t.Context(), 0); err != nil || r.Capacity.Runway.State != api.RunwayNoTrend {
+		if r, err := c.assessWithoutAgents(t.Context(), 0); err != nil || r.Capacity.Runway.State != api.RunwayNoTrend {
 			t.Errorf("%v, %+v", err, r.Capacity.Runway)
 		}
 	})
@@ -90,12 +90,12 @@ func TestFinerRecentRowsAreNoGrowth(t *testing.T) {
 func TestReplacedGuestsAreNoReasonToBuy(t *testing.T) {
 	for isReplacement, want := range map[bool]api.RunwayState{false: api.RunwayEnds, true: api.RunwayUnknown} {
 		synctest.Test(t, func(t *testing.T) {
-			c := Standalone{Nodes: 3, Guests: 30, Version: 8}.build()
+			c := Standalone{Nodes: 3, Guests: 30, Version: 8}.buildCluster()
 			for i, g := range c.listAll() {
 				g.memoryMiB, g.usedMiB, g.meanCPU = 8192, 4096, calmCPU
 				g.createdAt, g.hasPredecessor = time.Now().AddDate(0, 0, -1-3*i), isReplacement
 			}
-			r, err := c.assess(t.Context(), 0)
+			r, err := c.assessWithoutAgents(t.Context(), 0)
 			if runway := r.Capacity.Runway; err != nil || runway.State != want || (runway.Extension == nil) != isReplacement {
 				t.Errorf("%v, want %s: %+v", err, want, runway)
 			}
@@ -105,7 +105,7 @@ func TestReplacedGuestsAreNoReasonToBuy(t *testing.T) {
 
 // newPlainPair has N+1, with vm100 on pve1 and vm101 on pve2.
 func newPlainPair() *Cluster {
-	c := Standalone{Nodes: 2, Guests: 2, Version: 9}.build()
+	c := Standalone{Nodes: 2, Guests: 2, Version: 9}.buildCluster()
 	c.rrdAge, c.storageGrowth = 3*time.Hour, 0
 	for i, g := range c.listAll() {
 		delete(g.config, immobileSettings[i][0])
@@ -169,7 +169,7 @@ func TestAssessmentNamesWhatIsWrongOrUnknown(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newPlainPair()
 			test.edit(c)
-			r, err := c.assess(t.Context(), month)
+			r, err := c.assessWithoutAgents(t.Context(), month)
 			got := fmt.Sprint(err, r.Capacity.Silent, r.Findings.Unknowns, r.Findings.Immobile)
 			if !strings.Contains(got, test.want) || r.Capacity.Fits != test.fits || strings.Contains(got, token) {
 				t.Errorf("%s: fits %v, %s", name, r.Capacity.Fits, got)
@@ -200,7 +200,7 @@ func assessWith(t *testing.T, c *Cluster, before func(*http.Request) error) agen
 
 func TestAssessmentSendsFewGETRequestsAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := Standalone{Nodes: 9, Guests: 9, Version: 9}.build()
+		c := Standalone{Nodes: 9, Guests: 9, Version: 9}.buildCluster()
 		c.rrdAge, c.rights = time.Hour, append(c.rights, "VM.Migrate")
 		var pending atomic.Int32
 		assessWith(t, c, func(r *http.Request) error {
@@ -245,7 +245,7 @@ func TestTwoNodesNeedAThirdVote(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newPlainPair()
 			c.hasQDevice = hasQDevice
-			if r, err := c.assess(t.Context(), 0); err != nil || !slices.Equal(r.Findings.NeededForQuorum, want) {
+			if r, err := c.assessWithoutAgents(t.Context(), 0); err != nil || !slices.Equal(r.Findings.NeededForQuorum, want) {
 				t.Errorf("QDevice %v: %v, %+v", hasQDevice, err, r.Findings)
 			}
 		})

@@ -41,7 +41,7 @@ func CompareAssessment(t *testing.T, seed uint64) (out Comparison) {
 			t.Fatal(err)
 		}
 		s.change(func() { s.rights = auditorRights })
-		assessed, err := s.assess(s.ctx, 0)
+		assessed, err := s.assessWithoutAgents(s.ctx, 0)
 		if err != nil || len(assessed.Capacity.Hosts) != len(j.Nodes) || len(installed.Hosts) != len(j.Nodes) {
 			t.Fatalf("%v; missing: %v and %v", err, assessed.Capacity.Silent, installed.Silent)
 		}
@@ -67,7 +67,7 @@ func (s *simulation) addHardware(site *judge.Site, random *rand.Rand) {
 	}
 }
 
-func (c *Cluster) assess(ctx context.Context, reportPeriod time.Duration) (agentless.Result, error) {
+func (c *Cluster) assessWithoutAgents(ctx context.Context, reportPeriod time.Duration) (agentless.Result, error) {
 	access := agentless.Access{URL: c.nodes[0], Token: token, Transport: directTransport{c.newHandler(c.nodes[0])}}
 	return agent.AssessProxmox(ctx, agentless.Request{Access: access, ReportPeriod: reportPeriod, NoteProgress: func(string) {}})
 }

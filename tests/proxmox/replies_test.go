@@ -59,7 +59,7 @@ func TestAssessmentOfRealReplies(t *testing.T) {
 }
 
 func replayFiles(t *testing.T, files map[string]string) http.HandlerFunc {
-	c := Standalone{Nodes: 2, Version: 9}.build()
+	c := Standalone{Nodes: 2, Version: 9}.buildCluster()
 	c.containers[200] = &guest{vmid: 200, node: "pve1", isContainer: true, config: object{"rootfs": "shared:200/vm-200-disk-0.raw,size=4G"}}
 	mock := c.newHandler("pve1")
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -30,7 +30,7 @@ type Standalone struct {
 
 // Serve answers on a free port of 127.0.0.1, and writes the files token and pve-root-ca.pem to a directory.
 func (s Standalone) Serve(dir string) (*httptest.Server, error) {
-	server := startTLS(s.build().newHandler("pve1"))
+	server := startTLS(s.buildCluster().newHandler("pve1"))
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	if err := errors.Join(writeFile(filepath.Join(dir, "token"), token+"\n"), writeFile(filepath.Join(dir, "pve-root-ca.pem"), string(ca))); err != nil {
 		server.Close()
@@ -46,7 +46,7 @@ func startTLS(handler http.Handler) *httptest.Server {
 	return server
 }
 
-func (s Standalone) build() *Cluster {
+func (s Standalone) buildCluster() *Cluster {
 	c := &Cluster{state: newState()}
 	c.version, c.hasLatency = s.Version, s.HasLatency
 	c.rights = slices.DeleteFunc(slices.Clone(auditorRights), func(right string) bool { return slices.Contains(s.Without, right) })

@@ -133,7 +133,7 @@ func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string
 	if len(vms) == 0 {
 		return nil
 	}
-	statuses, _ := getFromAPI[[]monitorStatus](ctx, n.manager, n.path()+"/qemu?full=1") // without them, no driver is known
+	statuses, _ := getFromAPI[[]monitorStatus](ctx, n.manager, n.formatAPIPath()+"/qemu?full=1") // without them, no driver is known
 	for _, g := range vms {
 		hasDriver := slices.ContainsFunc(statuses, func(s monitorStatus) bool { return s.PID == g.PID && s.Balloon.Free != nil })
 		if recorded := n.Guests[g.id]; recorded != nil && !hasDriver {
@@ -147,7 +147,7 @@ func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string
 func (n *remoteNode) recordPools(ctx context.Context) error {
 	pools, err := n.manager.StoragePools(ctx)
 	for _, pool := range pools {
-		rows, err := n.manager.fetchStatistics(ctx, n.path()+"/storage/"+url.PathEscape(pool.Name), monthOfMeans)
+		rows, err := n.manager.fetchStatistics(ctx, n.formatAPIPath()+"/storage/"+url.PathEscape(pool.Name), monthOfMeans)
 		if err != nil {
 			return err
 		}

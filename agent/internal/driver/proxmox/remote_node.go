@@ -84,16 +84,16 @@ func (r *clusterReader) newNode(name string) *remoteNode {
 	return n
 }
 
-func (n *remoteNode) path() string { return "/nodes/" + url.PathEscape(n.Name) }
+func (n *remoteNode) formatAPIPath() string { return "/nodes/" + url.PathEscape(n.Name) }
 
 func (n *remoteNode) readLists(ctx context.Context) (err error) {
-	if n.status, err = getFromAPI[nodeStatus](ctx, n.manager, n.path()+"/status"); err != nil {
+	if n.status, err = getFromAPI[nodeStatus](ctx, n.manager, n.formatAPIPath()+"/status"); err != nil {
 		return err
 	}
 	if n.status.CPU.CPUs < 1 || n.status.Memory.Total <= 0 {
 		return errors.New("its status shows no CPUs or no memory")
 	}
-	vms, err := getFromAPI[[]guest](ctx, n.manager, n.path()+"/qemu")
+	vms, err := getFromAPI[[]guest](ctx, n.manager, n.formatAPIPath()+"/qemu")
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (n *remoteNode) readBridges(ctx context.Context) error {
 		Ports       string `json:"bridge_ports"`
 		Type        string
 		Active, MTU number
-	}](ctx, n.manager, n.path()+"/network?type=any_bridge")
+	}](ctx, n.manager, n.formatAPIPath()+"/network?type=any_bridge")
 	for _, bridge := range bridges {
 		reach := safety.Reach{MTU: int(bridge.MTU)}
 		if bridge.Type == "bridge" && cmp.Or(bridge.Ports, "none") == "none" {
@@ -182,11 +182,11 @@ func (n *remoteNode) readStatistics(ctx context.Context) (err error) {
 }
 
 func (n *remoteNode) recordHost(ctx context.Context) error {
-	rows, err := n.manager.fetchStatistics(ctx, n.path(), "cf=AVERAGE&timeframe=hour")
+	rows, err := n.manager.fetchStatistics(ctx, n.formatAPIPath(), "cf=AVERAGE&timeframe=hour")
 	if err != nil {
 		return err
 	}
-	month, err := n.manager.fetchStatistics(ctx, n.path(), monthOfMeans)
+	month, err := n.manager.fetchStatistics(ctx, n.formatAPIPath(), monthOfMeans)
 	if err != nil {
 		return err
 	}

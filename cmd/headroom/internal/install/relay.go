@@ -55,7 +55,7 @@ func startInvitation(ctx context.Context, cluster Cluster, hosts int) (*invitati
 func (i *invitation) joinHost(ctx context.Context, s *Session, bind netip.AddrPort) (string, error) {
 	replies, toHost := io.Pipe()
 	link := &inviterLink{address: i.token.Addresses[0], toHost: toHost}
-	defer link.disconnect()
+	defer link.closeBothEnds()
 	input := io.MultiReader(strings.NewReader(i.token.String()+"\n"), replies)
 	return s.streamScript(ctx, withArguments(`exec /usr/bin/headroom join - --stdio --bind "$1"`, bind.String()), input, link)
 }
@@ -85,7 +85,7 @@ func (l *inviterLink) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (l *inviterLink) disconnect() {
+func (l *inviterLink) closeBothEnds() {
 	_ = l.toHost.Close()
 	if l.conn != nil {
 		_ = l.conn.Close()
