@@ -1,6 +1,7 @@
 package history
 
 import (
+	"math"
 	"encoding/binary"
 	"slices"
 
@@ -81,7 +82,7 @@ func (s *Store) loadLogs(tier int) error {
 // name.
 func encodeVM(m *vm) []byte {
 	b := binary.AppendUvarint(nil, uint64(m.last))
-	b = binary.AppendUvarint(b, uint64(m.signalMask()))
+	b = binary.AppendUvarint(b, m.signalMask())
 	return encodeFrame(frameVM, append(b, m.name...))
 }
 
@@ -93,7 +94,7 @@ func decodeVM(value []byte, tiers int) (*vm, error) {
 	}
 	r := &payloadReader{b: payload}
 	m := &vm{last: int64(r.readUvarint(uint64(maxBucket))), openChunks: make([][]*openChunk, tiers)}
-	mask := r.readUvarint(1<<32 - 1)
+	mask := r.readUvarint(math.MaxUint64)
 	if r.err == nil && (len(r.b) == 0 || len(r.b) > maxName) {
 		r.setError("VM name of %d bytes", len(r.b))
 	}

@@ -97,7 +97,7 @@ func (s *Store) openColumns(k Key, tier int, first, last int64) (*vm, unsealedCo
 		return nil, u, ErrClosed
 	}
 	m := s.vms[k.VM]
-	if m == nil || m.series[k.Signal] == nil {
+	if m == nil || !m.mayHavePoints(k.Signal) {
 		return nil, u, nil
 	}
 	m.snapshotFinest(k.Signal)

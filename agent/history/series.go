@@ -144,8 +144,8 @@ func (s *Store) activateVM(m *vm) {
 }
 
 // signalMask returns a bit mask of the VM's signals.
-func (v *vm) signalMask() uint32 {
-	var mask uint32
+func (v *vm) signalMask() uint64 {
+	var mask uint64
 	for s, ser := range v.series {
 		if ser != nil {
 			mask |= 1 << s
@@ -319,4 +319,9 @@ func exportPoint(s Signal, at time.Time, p point) Point {
 	f := signalInfo[s].perUnit
 	return Point{At: at, Min: float64(p.min) / f, Mean: float64(p.mean) / f, Max: float64(p.max) / f,
 		P95: float64(p.p95) / f, N: int(p.n)}
+}
+
+// mayHavePoints is false if a query need not read the chunks. The masks of release 0.7.0 lack its last three signals.
+func (v *vm) mayHavePoints(s Signal) bool {
+	return v.series[s] != nil || s >= SharedFull && s <= StorageTx
 }
