@@ -4,6 +4,7 @@ SHELL := /bin/bash
 GO    ?= go
 BIN   := bin/headroom
 PREFIX ?= /usr/local
+BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o $(BIN) ./cmd/headroom
 
 # With this tag the program loads libvirt when it starts. It then builds without the
 # headers of libvirt, and also runs on machines without libvirt.
@@ -24,12 +25,12 @@ deps: ## install missing Debian packages for building and testing
 	@.ci/deps
 
 build: ## build bin/headroom, bin/lab and bin/play (the default)
-	$(GO) build -o $(BIN) ./cmd/headroom
+	$(BUILD_PROGRAM)
 	$(GO) build -o bin/lab ./tests/lab/cmd/lab
 	$(GO) build -o bin/play ./tests/play
 
 install: ## install the program alone in PREFIX/bin (PREFIX=/usr/local)
-	$(GO) build -o $(BIN) ./cmd/headroom
+	$(BUILD_PROGRAM)
 	install -D $(BIN) $(DESTDIR)$(PREFIX)/bin/headroom
 
 release: ## write the release archive and its checksum to dist
@@ -54,7 +55,7 @@ bin/play: $(shell find agent bpf cmd internal mesh planner predict tests -name '
 	@$(MAKE) build
 
 demo: deps ## run three real hypervisors and show what headroom does; needs root, takes 5 minutes
-	@$(GO) build -o $(BIN) ./cmd/headroom
+	@$(BUILD_PROGRAM)
 	@$(GO) run ./tests/demo -bin $(BIN)
 
 lab-up: build ## create a lab of N hypervisors to use by hand (N=3)
@@ -118,7 +119,7 @@ verify-generate: generate ## check that the committed eBPF objects match their s
 	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }
 
 promises: ## at a release: record the current interfaces and data formats in tests/compat (RELEASE=NAME)
-	@test -n "$(RELEASE)" || { echo "name the release: make promises RELEASE=v1.2.3"; exit 1; }
+	@test -n "$(RELEASE)" || { echo "name the release: make promises RELEASE=1.2.3"; exit 1; }
 	$(GO) test -count 1 ./tests/compat -release $(RELEASE)
 	$(GO) test -count 1 $$(git grep -l '^func TestReleased' '*compat_test.go' | xargs dirname | sed 's|^|./|') -run TestReleased -release $(RELEASE)
 

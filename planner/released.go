@@ -46,7 +46,7 @@ func (s State) noteReleasedConclusion(now time.Time, c Conclusion, p Policy) Sta
 }
 
 // MigrationCause returns why the VM of the decision should migrate; empty: the decision is about no migration.
-// Releases up to b2f7c35 stored no Cause, so for their records it is recovered from the figures and the text.
+// Releases up to 0.3.0 stored no Cause, so for their records it is recovered from the figures and the text.
 func (d *Decision) MigrationCause() Cause {
 	switch {
 	case d.Cause != "" || d.VM == "" && d.Evaluation == nil:
@@ -64,7 +64,7 @@ func (d *Decision) MigrationCause() Cause {
 	return CauseContention
 }
 
-// PlannedMove is a migration that a host of release 120bf4de or earlier has scheduled.
+// PlannedMove is a migration that a host of release 0.5.0 or earlier has scheduled.
 type PlannedMove struct {
 	VM   VMID   `json:"vm"`
 	Name string `json:"name"`

@@ -79,7 +79,7 @@ type CostTerm struct {
 // Plan is what the agent would do now, and what it plans for later.
 type Plan struct {
 	At time.Time `json:"at"`
-	// Planned is empty, except from agents up to release 120bf4de, which scheduled migrations.
+	// Planned is empty, except from agents up to release 0.5.0, which scheduled migrations.
 	Planned  []PlannedMove `json:"planned"`
 	Decision Decision      `json:"decision"`
 	// Text tells the decision in whole sentences.

@@ -4791,7 +4791,7 @@ components:
         container_count:
           type: integer
         planned:
-          description: planned is empty, except from agents up to release 120bf4de. waiting are decisions that wait for an operator.
+          description: planned is empty, except from agents up to release 0.5.0. waiting are decisions that wait for an operator.
           items:
             $ref: '#/components/schemas/PlannedMove'
           type: array
@@ -5099,7 +5099,7 @@ components:
           format: date-time
           type: string
         planned:
-          description: planned is empty, except from agents up to release 120bf4de, which scheduled migrations.
+          description: planned is empty, except from agents up to release 0.5.0, which scheduled migrations.
           items:
             $ref: '#/components/schemas/PlannedMove'
           type: array

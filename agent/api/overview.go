@@ -97,7 +97,7 @@ type Overview struct {
 	// Containers has the running containers with the greatest demand.
 	Containers     []OverviewVM `json:"containers,omitempty"`
 	ContainerCount int          `json:"container_count,omitempty"`
-	// Planned is empty, except from agents up to release 120bf4de. Waiting are decisions that wait for an operator.
+	// Planned is empty, except from agents up to release 0.5.0. Waiting are decisions that wait for an operator.
 	Planned []PlannedMove `json:"planned"`
 	Waiting []Decision    `json:"waiting"` // decisions that wait for an operator
 	// Decision is that of the latest planning round; null: there was none.

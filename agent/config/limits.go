@@ -6,7 +6,7 @@ import (
 )
 
 // The planner has limits that are off unless an operator asks for them. One that is written binds,
-// whatever its value. But the file that release 5d685a2 installed lists them all, and nobody has asked
+// whatever its value. But the file that release 0.1.0 installed lists them all, and nobody has asked
 // for those. That file is known by its keys that have no effect today.
 
 // idleKeys are the keys of section planner that have no effect.

@@ -118,7 +118,7 @@ type Container struct {
 	ReportedMiB float64
 	// EarlierPeakMiB is a recent peak of its memory that its manager or its last host has measured; 0: none is known.
 	EarlierPeakMiB float64
-	// FormerID is the ID that agents up to release dcd2cc5a give it; "": the same.
+	// FormerID is the ID that agents up to release 0.6.0 give it; "": the same.
 	FormerID string
 }
 

@@ -45,7 +45,7 @@ func TestReleasedLimits(t *testing.T) {
 		}
 		m.loadLimits()
 		want := storages
-		if release == "120bf4de" {
+		if release == "0.5.0" {
 			want = map[string]resource.StorageKnowledge{"sda": storages["sda"]}
 		}
 		if diff := cmp.Diff(want, m.model.disks.Knowledge()); diff != "" {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -30,8 +31,7 @@ func (c *versionCmd) newCommand() *cobra.Command {
 
 // buildVersion says from which source the program was built.
 type buildVersion struct {
-	// Version is the git tag. Between two tags it is Go's pseudo-version, which
-	// contains the time and the hash of the commit.
+	// Version is also that of the packages, such as 1.2.3, or 1.2.3+7.g0123456789ab seven commits later.
 	Version  string `json:"version"`
 	Commit   string `json:"commit"`
 	Date     string `json:"date"`     // of the commit, RFC 3339
@@ -39,21 +39,21 @@ type buildVersion struct {
 	Go       string `json:"go"`
 }
 
-// packageVersion is set by the linker if a packager has given PACKAGE_VERSION.
+//go:embed VERSION
+var sourceVersion string
+
+// packageVersion is the output of .ci/version, which make passes to the linker.
 var packageVersion string
 
-// readVersion reads what the go command stored in the program. The fields stay
+// readVersion reads what the go command stored in the program. The commit and its date stay
 // empty in a build from outside a git checkout.
 func readVersion() buildVersion {
-	v := buildVersion{Version: "unknown", Go: runtime.Version()}
+	v := buildVersion{Version: cmp.Or(packageVersion, strings.TrimSpace(sourceVersion)), Go: runtime.Version()}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
 	}
-	if info.Main.Version != "" {
-		v.Version = strings.Trim(info.Main.Version, "()") // "(devel)" without git
-	}
-	v.Version = cmp.Or(packageVersion, v.Version)
+
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

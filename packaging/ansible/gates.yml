@@ -27,7 +27,7 @@
         {%- endif -%}
       {%- endfor -%}
     is_healthy: "{{ 'checked_at' in answer and not (answer.get('unchecked') or []) | difference(headroom_skip) and not blocking }}"
-    lacks_command: "{{ 'unknown command' in health.stderr | default('') }}"   # releases before 635c42b7
+    lacks_command: "{{ 'unknown command' in health.stderr | default('') }}"   # releases before 0.4.0
   ansible.builtin.command: headroom health --json
   register: health
   changed_when: false

@@ -9,7 +9,7 @@ import (
 	"headroom/agent/history"
 )
 
-// addDroppedBuckets corrects what a release has read from its data. After a restart, releases up to b2f7c35 dropped
+// addDroppedBuckets corrects what a release has read from its data. After a restart, releases up to 0.3.0 dropped
 // the current coarse buckets of cpu_demand and cpu_unserved. Today's code must restore them from the stored samples.
 func addDroppedBuckets(t *testing.T, content []byte) []byte {
 	var hosts map[string]map[string]json.RawMessage

@@ -43,7 +43,7 @@ func listDecisionSites() []decisionSite {
 	}
 }
 
-// TestDecisionsOfEachCause reads one decision for each cause of a migration. Releases up to b2f7c35 stored some
+// TestDecisionsOfEachCause reads one decision for each cause of a migration. Releases up to 0.3.0 stored some
 // causes only as a part of the sentence in Reason.
 func TestDecisionsOfEachCause(t *testing.T) {
 	const file = "decisions.json"

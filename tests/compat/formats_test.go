@@ -36,7 +36,7 @@ func TestVMMetadata(t *testing.T) {
 	})
 	promised.ForEach(t, file, func(t *testing.T, release string, content []byte) {
 		want := want
-		want.LeavesPrivateNetworks = release != "5d685a2" // which had no such rule
+		want.LeavesPrivateNetworks = release != "0.1.0" // which had no such rule
 		got, err := hypervisor.DecodeMetadata(string(content))
 		must(t, err)
 		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(hypervisor.Metadata{})); diff != "" {

@@ -110,12 +110,12 @@ func checkNames(t *testing.T, release string, content []byte) {
 
 // movedSince has for a release the packages to which types have moved since, and where they were.
 var movedSince = map[string]map[string]string{
-	"5d685a2": {
+	"0.1.0": {
 		"headroom/agent/platform":               "headroom/agent/hypervisor",
 		"headroom/agent/internal/thishost/view": "headroom/agent/socket",
 	},
-	"0714727": regrouped, "b2f7c35": regrouped, "635c42b7": regrouped,
-	"120bf4de": {
+	"0.2.0": regrouped, "0.3.0": regrouped, "0.4.0": regrouped,
+	"0.5.0": {
 		"headroom/agent/internal/analysis/queries": "headroom/agent/internal/history/queries",
 		"headroom/agent/internal/capacityapi":      "headroom/agent/internal/maintenance/services",
 	},

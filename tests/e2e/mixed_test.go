@@ -8,6 +8,7 @@ import (
 	"headroom/agent/api"
 	"headroom/tests/cluster"
 	"headroom/tests/require"
+	"headroom/tests/checkout"
 )
 
 // maintainAll fails unless its command has run for all three hosts, each time on an empty one.
@@ -20,7 +21,7 @@ const maintainAll = `maintain --no-reboot --force --timeout 2m --check true \
 // One of both computes the plan and supplies the client. The empty host runs the other program.
 func TestMixedReleasesApplyAPlanAndMaintainHosts(t *testing.T) {
 	require.Asked(t, require.History)
-	release := buildRelease(t, "dcd2cc5a")
+	release := buildRelease(t, checkout.LastRelease)
 	for planning, name := range []string{"the release plans", "the current program plans"} {
 		t.Run(name, func(t *testing.T) {
 			c := requireLab(t)

@@ -10,26 +10,33 @@ import (
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
 	"headroom/tests/require"
+	"headroom/tests/checkout"
 )
 
 // TestReleasesWorkTogether runs each release on one host. Its planner sends a VM to a newer
-// agent, whose planner sends it back, and then the host is upgraded with its data. From b2f7c35 on,
+// agent, whose planner sends it back, and then the host is upgraded with its data. From 0.3.0 on,
 // each host also gets its VM back after a drain.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
 	releases := map[string]string{
-		"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT", "635c42b7": "WITHOUT", "120bf4de": "WITHOUT",
-		"dcd2cc5a": "WITHOUT",
+		"0.1.0": "h0: its agent is too old", "0.2.0": "WITHOUT", "0.3.0": "WITHOUT", "0.4.0": "WITHOUT", "0.5.0": "WITHOUT",
+		"0.6.0": "WITHOUT", "0.7.0": "WITHOUT",
 	}
-	for commit, capacity := range releases {
-		t.Run(commit, func(t *testing.T) { playBesideRelease(t, commit, capacity) })
+	for version, capacity := range releases {
+		t.Run(version, func(t *testing.T) { playBesideRelease(t, version, capacity) })
 	}
 }
 
+// TestClusterWithPreviousVersion is the case of TestReleasesWorkTogether that every rolling upgrade relies on.
+func TestClusterWithPreviousVersion(t *testing.T) {
+	require.Asked(t, require.Upgrade)
+	playBesideRelease(t, checkout.LastRelease, "WITHOUT")
+}
+
 // playBesideRelease plays that with one release. capacity is a part of a newer agent's answer to that command.
-func playBesideRelease(t *testing.T, commit, capacity string) {
-	release := buildRelease(t, commit)
-	knowsOperators := commit != "5d685a2" && commit != "0714727"
+func playBesideRelease(t *testing.T, version, capacity string) {
+	release := buildRelease(t, version)
+	knowsOperators := version != "0.1.0" && version != "0.2.0"
 	c := requireCluster(t, "auto", makeQuickSettings(nil))
 	older, newer := c.Nodes[0], c.Nodes[1]
 	// Only these two hosts take VMs.
@@ -113,12 +120,17 @@ func (s remoteOperator) await(operator, command, says string) {
 }
 
 // buildRelease builds a release from the history of git.
-func buildRelease(t *testing.T, commit string) string {
+func buildRelease(t *testing.T, version string) string {
 	t.Helper()
+	release, err := checkout.FindRelease(version)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	dir := t.TempDir()
-	const script = `git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" && go build -tags=libvirt_dlopen -o headroom ./cmd/headroom`
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", commit, dir).CombinedOutput(); err != nil {
-		t.Fatalf("build commit %s: %v: %s", commit, err, out)
+	const script = `git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" && go build -tags=libvirt_dlopen -trimpath -ldflags=-w -o headroom ./cmd/headroom`
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", release.Commit, dir).CombinedOutput(); err != nil {
+		t.Fatalf("build release %s: %v: %s", version, err, out)
 	}
 	return filepath.Join(dir, "headroom")
 }

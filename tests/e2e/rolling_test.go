@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headroom/tests/require"
+	"headroom/tests/checkout"
 )
 
 // startPinned starts a VM whose boot sector waits for the ACPI power button, and then powers off.
@@ -85,7 +86,7 @@ func TestRollingMaintenanceAccountsForVMs(t *testing.T) {
 
 func TestRollingMaintenanceWorksWithEarlierReleases(t *testing.T) {
 	require.Asked(t, require.History)
-	release, c := buildRelease(t, "dcd2cc5a"), requireLab(t)
+	release, c := buildRelease(t, checkout.LastRelease), requireLab(t)
 	current := c.Nodes[0].Program
 	for _, n := range c.Nodes {
 		useProgram(t, n, release)

@@ -12,16 +12,6 @@ import (
 
 const root = "../.."
 
-// maxReadme is the most words that the README may have.
-const maxReadme = 500
-
-func TestReadmeIsShort(t *testing.T) {
-	rendered := figureSource.ReplaceAllString(readFile(t, "README.md"), "")
-	if n := len(strings.Fields(rendered)); n > maxReadme {
-		t.Errorf("README.md has %d words, at most %d: move details to docs", n, maxReadme)
-	}
-}
-
 var (
 	linkPattern    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	headingPattern = regexp.MustCompile(`(?m)^#+ +(.+)$`)

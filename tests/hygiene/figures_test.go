@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"headroom/tests/require"
+	"headroom/tests/checkout"
 )
 
 const benchmarkSummary = "docs/benchmarks/README.md"
@@ -129,18 +130,19 @@ var measuredCommits = regexp.MustCompile(`(?m)^\| Commit \| (.+) \|$`)
 // TestResultsAreNoOlderThanTheLastRelease also fails for results of uncommitted code.
 func TestResultsAreNoOlderThanTheLastRelease(t *testing.T) {
 	require.Asked(t, require.History)
-	last := regexp.MustCompile(`The releases so far .* and (\S+)\. `).FindStringSubmatch(readFile(t, "docs/reference/compatibility.md"))
-	if last == nil {
-		t.Fatal("docs/reference/compatibility.md does not list the releases")
+	last, err := checkout.FindRelease(checkout.LastRelease)
+	if err != nil {
+		t.Fatal(err)
 	}
+
 	for _, page := range findFiles(t, ".md") {
 		row := measuredCommits.FindStringSubmatch(readFile(t, page))
 		if row == nil {
 			continue
 		}
 		for commit := range strings.SplitSeq(row[1], "; ") {
-			if err := exec.CommandContext(t.Context(), "git", "merge-base", "--is-ancestor", last[1], commit).Run(); err != nil {
-				t.Errorf("%s is from %s, which does not contain release %s: run it again, or remove it with its figures", page, commit, last[1])
+			if err := exec.CommandContext(t.Context(), "git", "merge-base", "--is-ancestor", last.Commit, commit).Run(); err != nil {
+				t.Errorf("%s is from %s, which does not contain release %s: run it again, or remove it with its figures", page, commit, last.Version)
 			}
 		}
 	}

@@ -1,6 +1,8 @@
 package hygiene
 
 import (
+	"regexp"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -15,23 +17,20 @@ func TestPackageVersionRisesWithEachCommit(t *testing.T) {
 	const script = `git init -q
 		git config user.name test
 		git config user.email test@example.org
-		for tag in "" "" "" "" "" "" "" "" "" "" v1.0.0-rc1 "" v1.0.0 "" v1.0.1; do
+		mkdir -p cmd/headroom
+		for version in 0.8.0~dev "" "" "" "" "" "" "" "" "" "" 0.8.0-rc1 "" 0.8.0 "" 1.1.0; do
+			[ -z "$version" ] || echo "$version" >cmd/headroom/VERSION
+			git add .
 			git commit -q --allow-empty --no-gpg-sign -m commit
-			[ -z "$tag" ] || git tag "$tag"
 			"$0"
-		done
-		git commit -q --allow-empty --no-gpg-sign -m commit
-		git tag --no-sign -m candidate v1.1.0-rc1
-		"$0"
-		git tag v1.1.0
-		"$0"`
+		done`
 	command := exec.CommandContext(t.Context(), "sh", "-ec", script, checkout.Path(".ci/version"))
 	command.Dir = t.TempDir()
 	out, err := command.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	previous := "0.0.0~20261231090000.120bf4de0000" // the scheme of earlier releases
+	previous := "0.0.0+1866.gffffffffffff" // above the packages of releases up to 0.7.0
 	for version := range strings.FieldsSeq(string(out)) {
 		if exec.CommandContext(t.Context(), "dpkg", "--compare-versions", previous, "lt", version).Run() != nil {
 			t.Errorf("%s follows %s", version, previous)
@@ -39,25 +38,50 @@ func TestPackageVersionRisesWithEachCommit(t *testing.T) {
 		previous = version
 	}
 	if previous != "1.1.0" {
-		t.Errorf("the tag v1.1.0 gives %s", previous)
+		t.Errorf("release 1.1.0 gives %s", previous)
 	}
 }
 
-func TestPackageVersionOfASourceArchiveMustBeGiven(t *testing.T) {
+func TestPackageVersionOfASourceArchive(t *testing.T) {
 	for _, c := range []struct {
 		given, want string
 		isValid     bool
 	}{
-		{"", "make deb PACKAGE_VERSION=", false},
+		{"", "4.5.6\n", true},
 		{"latest", "want a version", false},
 		{"v1.2.3-rc1", "1.2.3~rc1\n", true},
 	} {
-		command := exec.CommandContext(t.Context(), checkout.Path(".ci/version"))
+		const script = `mkdir -p cmd/headroom; echo 4.5.6 >cmd/headroom/VERSION; "$0"`
+		command := exec.CommandContext(t.Context(), "sh", "-ec", script, checkout.Path(".ci/version"))
 		command.Dir = t.TempDir()
 		command.Env = append(command.Environ(), "PACKAGE_VERSION="+c.given)
 		out, err := command.CombinedOutput()
 		if (err == nil) != c.isValid || !strings.Contains(string(out), c.want) {
 			t.Errorf("%q gives %q and %v, want %q", c.given, out, err, c.want)
+		}
+	}
+}
+
+// Without a toolchain line, GOTOOLCHAIN=auto selects the first release of a Go version, which lacks all security fixes.
+func TestBuildSelectsAPatchedGo(t *testing.T) {
+	if !regexp.MustCompile(`(?m)^toolchain go1\.\d+\.[1-9]\d*$`).MatchString(readFile(t, "go.mod")) {
+		t.Error("go.mod names no patch release: run go get toolchain@patch")
+	}
+}
+
+func TestEveryReleaseIsRecorded(t *testing.T) {
+	releases, err := checkout.ListReleases()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	changelog := readFile(t, "CHANGELOG.md")
+	for _, release := range releases {
+		if _, err := os.Stat(checkout.Path("tests/compat/testdata/" + release.Version)); err != nil {
+			t.Errorf("%v: run make promises RELEASE=%s at its commit", err, release.Version)
+		}
+		if !strings.Contains(changelog, "\n## "+release.Version+"\n") {
+			t.Errorf("CHANGELOG.md has no entry for %s", release.Version)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"headroom/tests/machines"
 	"headroom/tests/require"
+	"headroom/tests/checkout"
 )
 
 // prepareRollingHost creates a pool that survives a reboot. Emulation keeps the hosts busy, so contention must not keep a VM away.
@@ -39,11 +40,11 @@ const (
 )
 
 // TestRollingMaintenanceReboots reboots three machines twice, each time with one command from a fourth. The first
-// run upgrades their agents from release 635c42b7. One VM has a local disk, and one a disk on an NBD server.
+// run upgrades their agents from release 0.4.0. One VM has a local disk, and one a disk on an NBD server.
 func TestRollingMaintenanceReboots(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	requireMachines(t)
-	released := buildReleasedPackage(t, "635c42b7")
+	released := buildReleasedPackage(t, "0.4.0")
 	g := bootMachines(t.Context(), t, machines.Bookworm, machines.Bookworm, machines.Bookworm)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -98,12 +99,17 @@ func checkPendingReboots(t *testing.T, m *machines.Machine) {
 }
 
 // buildReleasedPackage returns the Debian package of a commit, which it keeps beside the machines' images.
-func buildReleasedPackage(t *testing.T, commit string) string {
+func buildReleasedPackage(t *testing.T, version string) string {
 	t.Helper()
+	release, err := checkout.FindRelease(version)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	const script = `test -e "$3" || { git clone -q ../.. "$2" && cd "$2" && git checkout -q "$1" && make deb && install -D dist/headroom.deb "$3"; }`
-	deb := filepath.Join(machines.Dir, "headroom-"+commit+".deb")
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", commit, t.TempDir(), deb).CombinedOutput(); err != nil {
-		t.Fatalf("build the package of %s, which needs the git history: %v: %s", commit, err, out)
+	deb := filepath.Join(machines.Dir, "headroom-"+version+".deb")
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", release.Commit, t.TempDir(), deb).CombinedOutput(); err != nil {
+		t.Fatalf("build the package of %s, which needs the git history: %v: %s", version, err, out)
 	}
 	return deb
 }

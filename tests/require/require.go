@@ -35,7 +35,8 @@ const (
 	Machines    Need = "machines"   // whole Debian machines
 	Migrations  Need = "migrations" // the long tests on these
 	Ansible     Need = "ansible"    // ansible-playbook
-	History     Need = "history"    // git has the last release, which a shallow clone lacks
+	Upgrade     Need = "upgrade"    // git has the last release, which a shallow clone lacks
+	History     Need = "history"    // git has all releases, and there is time to run them
 )
 
 var all = []Need{Privileges, Programs, BPF, Libvirt, Lab}

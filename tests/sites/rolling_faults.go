@@ -152,7 +152,7 @@ func (r *RollingRig) prepareFault(first *RollingOperator, random *rand.Rand) []f
 // drawReboots lets some hosts reboot at once, some minutes later, and some not at all.
 func (o *RollingOperator) drawReboots(random *rand.Rand) {
 	kinds := []reboot{{}, {delay: 5 * time.Minute}, {delay: 100 * time.Second, isHidden: true}, usualReboot}
-	if o.choice%3 == 2 { // release 120bf4de advised --no-reboot for such a script
+	if o.choice%3 == 2 { // release 0.5.0 advised --no-reboot for such a script
 		o.flags.Reboots, kinds[2].isHidden = false, false
 	}
 	for i, k := range random.Perm(len(o.rig.site.Hosts)) {

@@ -200,7 +200,7 @@ func TestLostVMFailsTheDrain(t *testing.T) {
 	})
 }
 
-// Release 120bf4de recorded no VMs. It stopped at a host that did not reboot.
+// Release 0.5.0 recorded no VMs. It stopped at a host that did not reboot.
 func TestRollingMaintenanceContinuesAReleasedRun(t *testing.T) {
 	const record = `{"id":"abc","saved_at":%[1]q,"hosts":[
 		{"name":"hv1","id":%[2]q,"stage":%[3]q,"boot_id":"0","updated_at":%[1]q},{"name":"hv2","id":%[4]q,"stage":"pending"}]}`

@@ -66,7 +66,7 @@ type report struct {
 	HostFacts
 	Clock           time.Time    `json:"clock"`
 	CallBackFailure *callFailure `json:"call_back_failure,omitempty"`
-	// Absences are the hosts that this one misses. AbsentNames has the same for the agents of release 635c42b7.
+	// Absences are the hosts that this one misses. AbsentNames has the same for the agents of release 0.4.0.
 	Absences    []hosts.Absence           `json:"absences,omitempty"`
 	AbsentNames map[planner.HostID]string `json:"absent,omitempty"`
 }

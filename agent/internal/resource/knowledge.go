@@ -12,7 +12,7 @@ import (
 
 // StorageKnowledge is what was learned of a storage. Its JSON form is stored.
 type StorageKnowledge struct {
-	// DeviceIDs say which devices it is about. Release 120bf4de stored none.
+	// DeviceIDs say which devices it is about. Release 0.5.0 stored none.
 	DeviceIDs []string `json:"device_ids,omitempty"`
 	// Limits and WriteLimits are those of requests and of bytes, all in the unit of disk demand. Limits are for
 	// loads that mostly read.

@@ -105,7 +105,7 @@ func reportCosts(page *report.Page, results map[string]*result, out *figures) {
 		return
 	}
 	page.ShowSection("Cost of a request", "Each row is one request, with the work of all agents but no real network or hypervisor. "+
-		"In parentheses is commit "+referenceCommit+", measured directly afterwards. CPU times vary with the machine's other load. "+
+		"In parentheses is release "+referenceRelease+", measured directly afterwards. CPU times vary with the machine's other load. "+
 		"The hosts have 50 to 80 % of their memory allocated, and grow. The VMs have a week of CPU and network history, "+
 		"five-second samples, and no far forecast. `capacity` includes the runway, except in the reference at 32 hosts.",
 		"| request | hosts | VMs | CPU ratio | CPU seconds | MB allocated | calls between hosts | MB between hosts |\n"+

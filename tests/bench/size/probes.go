@@ -9,10 +9,11 @@ import (
 	"path/filepath"
 
 	"headroom/tests/bench/size/cost"
+	"headroom/tests/checkout"
 )
 
 const (
-	referenceCommit = "dcd2cc5a"
+	referenceRelease = "0.6.0"
 	sourceDirectory = "tests/bench/size"
 )
 
@@ -39,15 +40,20 @@ func runProbe(ctx context.Context, tree string, size cost.Size, grows bool) (*co
 	return &measured, nil
 }
 
-// runReferenceProbe is runProbe with the product as it was at referenceCommit.
+// runReferenceProbe is runProbe with the product as it was at referenceRelease.
 func runReferenceProbe(ctx context.Context, size cost.Size, grows bool) (*cost.Result, error) {
 	tree, err := os.MkdirTemp("", "headroom-reference-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(tree)
+	release, err := checkout.FindRelease(referenceRelease)
+	if err != nil {
+		return nil, err
+	}
+
 	archive := filepath.Join(tree, "reference.tar")
-	if _, err := runProgram(ctx, "git", "archive", "-o", archive, referenceCommit); err != nil {
+	if _, err := runProgram(ctx, "git", "archive", "-o", archive, release.Commit); err != nil {
 		return nil, fmt.Errorf("%w; run this at the root of a clone with its whole history", err)
 	}
 	if _, err := runProgram(ctx, "tar", "-xf", archive, "-C", tree); err != nil {

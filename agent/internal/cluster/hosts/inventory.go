@@ -89,7 +89,7 @@ func Open(o Options) (*Inventory, error) {
 	return inv, nil
 }
 
-// adoptReleasedRecords converts the separate lists of remembered and sleeping hosts of release b2f7c35.
+// adoptReleasedRecords converts the separate lists of remembered and sleeping hosts of release 0.3.0.
 func adoptReleasedRecords(records *journalmap.Map[planner.HostID, record]) error {
 	err := journalmap.Adopt(records, "cluster/roster", func(all, roster map[planner.HostID]record) { maps.Copy(all, roster) })
 	if err != nil {

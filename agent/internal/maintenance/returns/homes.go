@@ -84,7 +84,7 @@ func (s *Returner) dropHomes() {
 	})
 }
 
-// openHomes reads the homes, also from the single journal entry in which release b2f7c35 stored all of them.
+// openHomes reads the homes, also from the single journal entry in which release 0.3.0 stored all of them.
 func openHomes(j journalmap.Journal) (*journalmap.Map[planner.VMID, keptHome], error) {
 	homes, err := journalmap.Open[planner.VMID, keptHome](j, "cluster/home/")
 	if err != nil {

@@ -213,7 +213,7 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 	}
 }
 
-// errReleasedGone is what agents up to b2f7c35 answer in place of returnAnswer.IsGone.
+// errReleasedGone is what agents up to 0.3.0 answer in place of returnAnswer.IsGone.
 const errReleasedGone = hostcall.Refusal("it does not run there any more")
 
 func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay bool) returnAnswer {
@@ -248,7 +248,7 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 		return returnAnswer{State: api.ReturnWaits, Reason: goneAnswer.Reason}
 	case a.IsGone && s.findAgain(ctx, vm):
 		return returnAnswer{State: api.ReturnWaits, Reason: "it has migrated to another host"}
-	case a.IsGone && s.hasLeftByRestart(id): // an agent up to dcd2cc5a may know it by another ID
+	case a.IsGone && s.hasLeftByRestart(id): // an agent up to 0.6.0 may know it by another ID
 		a.State = api.ReturnStays
 		a.Reason = fmt.Sprintf("it was deleted, or an older agent on %s does not recognize it: then use `headroom migrate --restart-containers` there", vm.Host)
 	case errors.Is(err, hostcall.ErrTooOld):

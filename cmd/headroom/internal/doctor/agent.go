@@ -58,7 +58,7 @@ func checkVMsMove(ctx context.Context, client *api.Client) []Finding {
 func warnOfStuckVMs(list []api.VM) (out []Finding) {
 	const check, maxNamed = "VMs", 10
 	for i := range list {
-		_, released, _ := strings.Cut(list[i].Busy, "cannot be moved: ") // agents up to b2f7c35 send no Blocker
+		_, released, _ := strings.Cut(list[i].Busy, "cannot be moved: ") // agents up to 0.3.0 send no Blocker
 		if why := cmp.Or(list[i].Blocker, released); why != "" {
 			out = append(out, newWarning(check, list[i].Name+" cannot move: "+why, ""))
 		}

@@ -26,7 +26,7 @@ type opening struct {
 	Token
 	// Explain asks only why the destination has ended the transfer, or the copy of the disks.
 	Explain bool `json:"explain,omitempty"`
-	// IsExtended means that the source knows opAttributes and request.SynchronousWrites. Release 635c42b7 ignores
+	// IsExtended means that the source knows opAttributes and request.SynchronousWrites. Release 0.4.0 ignores
 	// unknown fields only in this message.
 	IsExtended bool `json:"extended,omitempty"`
 	// Templates has the paths of the base images whose name belongs to another VM's disk, which may come later.

@@ -62,7 +62,7 @@ func DescribeCause(m *api.Migration, now time.Time) string {
 		return m.From + " was short of " + nameResource(m.Resource)
 	case m.ContentionAt != nil:
 		return m.From + " would have run short of " + nameResource(m.Resource) + " at " + display.Clock(*m.ContentionAt, now)
-	case m.Purpose == "contention", strings.HasPrefix(m.Why, "moving "): // agents up to b2f7c35 send no Purpose
+	case m.Purpose == "contention", strings.HasPrefix(m.Why, "moving "): // agents up to 0.3.0 send no Purpose
 		return m.From + " was at risk of overload"
 	}
 	return m.Why
