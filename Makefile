@@ -11,7 +11,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 # Packages are built with -trimpath. With the same flag here, everything is compiled only once.
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
-.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers
 
 all: build
@@ -66,6 +66,9 @@ lab-down: build ## remove all labs, also after a crash
 
 ## Test
 
+check: ## check the changed packages and all hygiene rules (BASE=COMMIT)
+	@.ci/check
+
 quick: ## run the short unit, compatibility and hygiene tests
 	@.ci/test quick
 
@@ -73,17 +76,15 @@ test: deps build ## run all tests but those on whole machines; needs root
 	@.ci/test all
 
 test-machines: deps deb machine-images ## test the package on whole Debian machines with KVM; needs root
-	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m ./tests/machines
+	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m -skip 'Sampler|Xen|Incus' ./tests/machines
 
-test-release: deps build deb machine-images ## run the tests that CI leaves out; needs root and the git history, takes hours
-	@.ci/deps release
-	HEADROOM_REQUIRE=lab,history,ansible,migrations $(GO) test -v -timeout 1h -run 'SlowFaults|Release|Playbook|Examples' -p 1 ./tests/hygiene ./tests/e2e ./tests/proxmox
-	HEADROOM_REQUIRE=machines,migrations,ansible $(GO) test -v -timeout 4h ./tests/machines
+test-release: deps build ## run the tests that CI leaves out; needs root and the git history, takes hours (PARTS='xen incus' for some)
+	@.ci/test-release $(PARTS)
 
 # The groups are those of the tests that CI runs. The first run on a machine takes some minutes.
 machine-images: deps
 	@.ci/deps machines
-	$(GO) run ./tests/machines/cmd/machines build trixie-incus,trixie-incus bookworm,trixie bookworm,bookworm bookworm-xen,bookworm-xen
+	$(GO) run ./tests/machines/cmd/machines build bookworm,trixie bookworm,bookworm
 
 unit: ## run all tests outside the lab, also with the race detector
 	@.ci/test unit

@@ -38,7 +38,7 @@ func findGroup(importPath string) string {
 }
 
 func TestAgentGroupsAreLayered(t *testing.T) {
-	for _, p := range loadPackages(t) {
+	for _, p := range loadImports(t) {
 		group := findGroup(p.PkgPath)
 		if group == "" {
 			continue

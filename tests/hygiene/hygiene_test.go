@@ -21,24 +21,39 @@ import (
 
 const module = "headroom"
 
-// loadOnce loads all packages of the module, with types and comments.
-var loadOnce = sync.OnceValues(func() ([]*packages.Package, error) {
-	cfg := &packages.Config{
-		Mode: packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedTypes |
-			packages.NeedSyntax | packages.NeedTypesInfo,
-		Dir:        "../..",
-		BuildFlags: []string{"-tags=libvirt_dlopen"},
-		Fset:       fset,
-	}
-	return packages.Load(cfg, "./...")
-})
+// loader returns all packages of the module.
+type loader func() ([]*packages.Package, error)
 
-var fset = token.NewFileSet()
+var (
+	fset = token.NewFileSet()
 
+	loadWithImports = newLoader(packages.NeedName | packages.NeedFiles | packages.NeedImports)
+	loadWithTypes   = newLoader(packages.NeedName | packages.NeedFiles | packages.NeedImports |
+		packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo)
+)
+
+func newLoader(mode packages.LoadMode) loader {
+	return sync.OnceValues(func() ([]*packages.Package, error) {
+		return packages.Load(&packages.Config{Mode: mode, Dir: root, BuildFlags: []string{"-tags=libvirt_dlopen"}, Fset: fset}, "./...")
+	})
+}
+
+// loadImports compiles nothing, so the rules about layers are among the short tests.
+func loadImports(t *testing.T) []*packages.Package {
+	t.Helper()
+	return runLoader(t, loadWithImports)
+}
+
+// loadPackages returns the packages with their types and comments.
 func loadPackages(t *testing.T) []*packages.Package {
 	t.Helper()
 	require.Time(t)
-	pkgs, err := loadOnce()
+	return runLoader(t, loadWithTypes)
+}
+
+func runLoader(t *testing.T, load loader) []*packages.Package {
+	t.Helper()
+	pkgs, err := load()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +153,7 @@ var libraryHomes = map[string][]string{
 }
 
 func TestImports(t *testing.T) {
-	for _, p := range loadPackages(t) {
+	for _, p := range loadImports(t) {
 		dir := dirOf(p)
 		for imported := range p.Imports {
 			for _, b := range importBans {

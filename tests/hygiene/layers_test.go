@@ -37,7 +37,7 @@ func TestArchitecturePageOrdersAllAgentPackages(t *testing.T) {
 		}
 		return -1
 	}
-	for _, p := range loadPackages(t) {
+	for _, p := range loadImports(t) {
 		if !strings.HasPrefix(p.PkgPath, module+"/agent/") {
 			continue
 		}
