@@ -61,6 +61,10 @@ func keepsPromise(cmd *cobra.Command, words []string) bool {
 	if words[0] == "args" {
 		return takesArguments(cmd, int(words[1][0]-'0'))
 	}
+	if len(words) == 1 { // pflag names no type for a flag that parses its own text
+		words = append(words, "string")
+	}
+
 	f := cmd.Flag(strings.TrimPrefix(words[0], "--"))
 	if f == nil || len(words) > 2 && words[2] != "-"+f.Shorthand {
 		return false
