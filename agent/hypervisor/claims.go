@@ -17,7 +17,6 @@ import (
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/qemu"
-	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 )
@@ -158,15 +157,7 @@ func (d *Libvirt) checkExists(ctx context.Context, path, place string) error {
 	if err == nil || errors.Is(err, errStorageHangs) {
 		return safety.CheckFile(path, place, err)
 	}
-	return fmt.Errorf("%w%s", safety.CheckFile(path, place, fs.ErrNotExist), explainHidden(path))
-}
-
-// explainHidden returns an addition to an error about a file that the agent's service hides.
-func explainHidden(path string) string {
-	if !storage.IsWithin(path, "/home", "/root", "/run/user") {
-		return ""
-	}
-	return "; systemd hides that directory from the agent unless you set ProtectHome=read-only (systemctl edit headroom) and restart it"
+	return safety.CheckFile(path, place, fs.ErrNotExist)
 }
 
 var secretUsages = map[string]libvirt.SecretUsageType{

@@ -119,7 +119,7 @@ func (d *Libvirt) identifyOpenFile(ctx context.Context, l *layer) (string, error
 
 // explainLayer returns why a layer keeps its VM on this host, and what to do.
 func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
-	why := fmt.Sprintf("disk %s (%s): %v%s", l.Target, l.Source, err, explainHidden(l.path))
+	why := fmt.Sprintf("disk %s (%s): %v", l.Target, l.Source, err)
 	name := shell.Quote(dom.Name)
 	switch {
 	case errors.Is(err, errStorageHangs), errors.Is(err, qemu.ErrFilesUnknown):
@@ -177,7 +177,7 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 		}
 		switch {
 		case err != nil:
-			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v%s", disk.Target, disk.Source, err, explainHidden(disk.Source)))
+			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v", disk.Target, disk.Source, err))
 		case id != disk.Identity && strings.HasPrefix(disk.Identity, storage.ContentIdentity):
 			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it",
 				disk.Target, disk.Source))

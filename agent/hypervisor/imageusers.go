@@ -95,7 +95,7 @@ func (d *Libvirt) findUsers(ctx context.Context, search userSearch) ([]ImageUser
 					return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
 				}
 				if search.mayNeedAny != nil && search.mayNeedAny(&l) {
-					return nil, fmt.Errorf("%w: %s of %s: %v%s", ErrImageUnreadable, l.Source, name, l.err, explainHidden(l.path))
+					return nil, fmt.Errorf("%w: %s of %s: %v", ErrImageUnreadable, l.Source, name, l.err)
 				}
 				if search.matches(&l) {
 					users = append(users, ImageUser{VMName: name, Writes: !l.ReadOnly, Path: l.path})
@@ -147,7 +147,7 @@ func (d *Libvirt) FindOverlays(ctx context.Context, path string) ([]string, erro
 			}
 			found, err := listOverlays(pool.Dir, image)
 			if err != nil {
-				return nil, fmt.Errorf("in a storage pool, %w: %v%s", ErrImageUnreadable, err, explainHidden(pool.Dir))
+				return nil, fmt.Errorf("in a storage pool, %w: %v", ErrImageUnreadable, err)
 			}
 			overlays = append(overlays, found...)
 		}
@@ -158,10 +158,22 @@ func (d *Libvirt) FindOverlays(ctx context.Context, path string) ([]string, erro
 	return overlays, classifyStorageError(err)
 }
 
+// isMasked reports whether a missing path may only be hidden from the agent. For ProtectHome=yes and InaccessiblePaths=,
+// systemd mounts an empty directory without permissions over the real one.
+func isMasked(path string) bool {
+	info, err := os.Stat(path)
+	if err == nil {
+		return info.Mode().Perm() == 0
+	}
+
+	parent := filepath.Dir(path)
+	return parent != path && isMasked(parent)
+}
+
 // listOverlays returns the files in a directory that are based on an image.
 func listOverlays(dir string, image os.FileInfo) (overlays []string, err error) {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) && explainHidden(dir) == "" {
+	if errors.Is(err, os.ErrNotExist) && !isMasked(dir) {
 		return nil, nil // the pool has outlived its directory
 	}
 	for _, entry := range entries {

@@ -82,7 +82,7 @@ func (d *Libvirt) refreshForVolume(ctx context.Context, pool *libvirt.StoragePoo
 	if err == nil {
 		_, err = os.Stat(path)
 	}
-	if errors.Is(err, os.ErrNotExist) && explainHidden(path) == "" {
+	if errors.Is(err, os.ErrNotExist) && !isMasked(path) {
 		return os.ErrNotExist
 	}
 	if err != nil && !errors.Is(err, os.ErrPermission) && !errors.Is(err, os.ErrNotExist) { // libvirtd may see more than the agent

@@ -38,7 +38,7 @@ func (t *Processes) FindOpenFile(pid int, path string, taken []string) (OpenFile
 	}
 	slices.SortFunc(entries, func(a, b os.DirEntry) int { return descriptorNumber(a.Name()) - descriptorNumber(b.Name()) })
 	wanted := identifyFile(path)
-	isVisible := wanted != fileID{} // the unit hides /home and /tmp from the agent
+	isVisible := wanted != fileID{} // the unit hides /tmp from the agent
 	resolved := resolveLinks(path)
 	var otherNames []string
 	for _, entry := range entries {
