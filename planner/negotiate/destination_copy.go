@@ -53,6 +53,11 @@ func (d Destination) handleForeignCopy(e Entry, known bool, ev CopyAppeared) (De
 		e.Copy, e.ArrivalUnstamped = ev.State, false // it has arrived, and is paused
 		return d.withEntry(e), nil
 	}
+	// A manual migration has no token, and ends with a running VM. The late start of a withdrawn attempt looks the same
+	// until it is complete, but then stays paused.
+	if ev.Lease == "" && (ev.State == CopyIncoming || ev.Attempt == 0) {
+		return d, nil
+	}
 	return d, []Effect{Alarm{VM: ev.VM,
 		Text: fmt.Sprintf("a copy of this VM is %s here, from attempt %d, without a lease. "+
 			"headroom leaves it alone. Find out where the VM runs; if it runs on another host, destroy this copy", ev.State, ev.Attempt)}}
