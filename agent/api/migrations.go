@@ -110,6 +110,8 @@ type Destinations struct {
 	Method    string        `json:"method,omitempty"` // offline or restart; absent for a live migration
 	// Held says why only an operator or a drain migrates the VM for now.
 	Held string `json:"held,omitempty"`
+	// LastFailure is the VM's latest migration, if that has failed. Its cause may be one that no check can see.
+	LastFailure *Migration `json:"last_failure,omitempty"`
 }
 
 // Destination is a host that was asked whether it could take a VM.

@@ -59,6 +59,8 @@ type HypervisorStatus struct {
 	URI       string `json:"uri"`
 	Connected bool   `json:"connected"`
 	Error     string `json:"error,omitempty"`
+	// MigrationBlocker says why no running VM can leave this host or arrive.
+	MigrationBlocker string `json:"migration_blocker,omitempty"`
 }
 
 // SamplerStatus says how the counters of VMs and their taps are read. FailedTiers are

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/internal/natural"
 	"headroom/planner"
+	"headroom/planner/negotiate"
 )
 
 // Destinations says where a VM could go now, and what stands in the way. It starts nothing.
@@ -22,6 +23,7 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
 	out.Method, out.Held = string(vm.Method), vm.Held
+	out.LastFailure = findLastFailure(s.opts.Migrations.Latest(), out.VM)
 	var alive []planner.HostID
 	for _, h := range hosts.FilterPeers(s.opts.Cluster.ListHosts(), hosts.Host.IsMember) {
 		if h.CanAnswer() {
@@ -43,6 +45,15 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.Destination) int { return natural.Compare(a.Host, b.Host) })
 	return out, nil
+}
+
+// findLastFailure returns the latest migration of a VM if that has failed, or nil. The list has the newest first.
+func findLastFailure(migrations []api.Migration, vm string) *api.Migration {
+	i := slices.IndexFunc(migrations, func(m api.Migration) bool { return m.VM == vm && !m.Cancelled })
+	if i < 0 || migrations[i].Outcome != string(negotiate.OutcomeAborted) {
+		return nil
+	}
+	return &migrations[i]
 }
 
 // newObstacles adds to each refusal what an operator can do.

@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/driver"
 	"headroom/agent/redact"
 	"headroom/agent/vms"
 	"headroom/bpf"
@@ -61,6 +62,13 @@ func (s *Source) hypervisorStatus() api.HypervisorStatus {
 	var err error
 	if out.Connected, err = s.opts.Driver.Connected(); err != nil {
 		out.Error = err.Error()
+	}
+
+	checker, canCheck := s.opts.Driver.(driver.MigrationChecker)
+	if canCheck && out.Connected {
+		if err := checker.CheckMigrations(); err != nil {
+			out.MigrationBlocker = err.Error()
+		}
 	}
 	return out
 }

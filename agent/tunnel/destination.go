@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/support/qemusocket"
 	"headroom/mesh"
 	"headroom/planner/negotiate"
 )
@@ -114,7 +115,7 @@ func (d *Destination) Accept(ctx context.Context, from mesh.HostID, body []byte)
 			return nil, err
 		}
 	}
-	if err := prepareDir(d.Folder, d.Transport.StateFolder); err != nil {
+	if err := qemusocket.PrepareDir(d.Folder, d.Transport.StateFolder); err != nil {
 		return nil, err
 	}
 	return func(s mesh.Stream) error {

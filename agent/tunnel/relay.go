@@ -3,16 +3,13 @@ package tunnel
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
-	"syscall"
 
+	"headroom/agent/internal/support/qemusocket"
 	"headroom/mesh"
 	"headroom/planner/negotiate"
 )
@@ -24,9 +21,6 @@ const StreamKind = "migration"
 // all hosts, because one URI names the socket at both ends. libvirt's profile for AppArmor
 // lets QEMU use sockets below /run/libvirt if their names end as in dataPath.
 const DefaultFolder = "/run/libvirt/headroom"
-
-// maxPath is the longest path of a unix socket.
-const maxPath = 107
 
 // request asks the destination for one connection.
 type request struct {
@@ -49,59 +43,12 @@ func (r request) encode() []byte {
 
 // dataPath is the socket of a VM's memory, at both ends.
 func dataPath(dir, vmName string, attempt negotiate.Attempt) (string, error) {
-	return socketPath(dir, strconv.FormatUint(uint64(attempt), 10), vmName)
+	return qemusocket.MemoryPath(dir, vmName, uint64(attempt))
 }
 
 // diskPath is the socket of the disks that are copied with a VM, at both ends.
 func diskPath(dir, vmName string, attempt negotiate.Attempt) (string, error) {
-	return socketPath(dir, fmt.Sprintf("%d-disks", attempt), vmName)
-}
-
-func socketPath(dir, use, vmName string) (string, error) {
-	path := fmt.Sprintf("%s/%s.tunnelmigrate.dest.%s", dir, use, vmName)
-	switch {
-	case vmName == "" || strings.ContainsAny(vmName, "/?#%"):
-		return "", fmt.Errorf("VM name %q cannot be part of a socket's name", vmName)
-	case len(path) > maxPath:
-		return "", fmt.Errorf("VM name %q is too long by %d bytes for the name of a socket; set libvirt.migrate_uri", vmName, len(path)-maxPath)
-	}
-	return path, nil
-}
-
-// prepareDir makes the folder of the sockets, and lets the hypervisor use it.
-func prepareDir(dir, stateDir string) error {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("create the directory for the migration's sockets: %w", err)
-	}
-	return letHypervisorUse(dir, 0o770, stateDir)
-}
-
-// letHypervisorUse gives a file or folder the group of the hypervisor's processes: that of
-// stateDir. If that is "", only libvirtd uses it, which is root.
-func letHypervisorUse(path string, mode os.FileMode, stateDir string) error {
-	if stateDir == "" {
-		return nil
-	}
-	group, err := groupOf(stateDir)
-	if err == nil {
-		err = os.Chown(path, -1, group)
-	}
-	if err == nil {
-		err = os.Chmod(path, mode)
-	}
-	if err != nil {
-		return fmt.Errorf("let the hypervisor use %s: %w; is the agent's user a member of the group of %s?", path, err, stateDir)
-	}
-	return nil
-}
-
-// groupOf returns the group of a file.
-func groupOf(path string) (int, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return 0, err
-	}
-	return int(info.Sys().(*syscall.Stat_t).Gid), nil
+	return qemusocket.DiskPath(dir, vmName, uint64(attempt))
 }
 
 // removeFile removes a file that a process may have left.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/support/qemusocket"
 	"headroom/mesh"
 	"headroom/planner/negotiate"
 )
@@ -71,7 +72,7 @@ func (s *Source) Open(e negotiate.StartMigration, vmName string, withDisks bool)
 	if err != nil {
 		return nil, err
 	}
-	if err := prepareDir(s.Folder, s.Transport.StateFolder); err != nil {
+	if err := qemusocket.PrepareDir(s.Folder, s.Transport.StateFolder); err != nil {
 		return nil, err
 	}
 	control := filepath.Join(s.Folder, string(e.VM))
@@ -131,7 +132,7 @@ func (r *Route) listen(path string, ask request, limit int) error {
 		return fmt.Errorf("socket of the migration: %w", err)
 	}
 	r.listeners = append(r.listeners, l) // Close removes the file
-	if err := letHypervisorUse(path, 0o660, r.source.Transport.StateFolder); err != nil {
+	if err := qemusocket.Share(path, 0o660, r.source.Transport.StateFolder); err != nil {
 		return err
 	}
 	r.wg.Go(func() {

@@ -40,6 +40,12 @@ type Canceller interface {
 	Cancel(ctx context.Context, vm planner.VMID, operator string) error
 }
 
+// MigrationChecker is a Driver whose live migrations have prerequisites on the host.
+type MigrationChecker interface {
+	// CheckMigrations returns why no running VM can leave or arrive. It does not wait.
+	CheckMigrations() error
+}
+
 // CachingLister is a Driver that answers an inventory from a cache.
 type CachingLister interface {
 	// ForgetDomains makes the next calls of Domains and HostInfo ask the platform for its guests. It does not wait.

@@ -18,5 +18,10 @@ func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []strin
 	if need.Method != planner.MethodLive && d.isStandby(need.VM) {
 		problems = append(problems, "it is already defined here: if that definition is not needed, run `"+shell.FormatUndefine(need.Name)+"` here")
 	}
+	if need.Method == planner.MethodLive && usesTunnel(driver.HardwareOf(&need)) {
+		if err := d.prepareTunnel(); err != nil {
+			problems = append(problems, err.Error()+" here")
+		}
+	}
 	return problems
 }

@@ -22,6 +22,8 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 	dom.Hardware.Platform = platformName
 	if ok {
 		d.blockSharedWriter(ctx, &dom)
+		checkTunnel := d.newTunnelCheck()
+		checkTunnel(&dom)
 	}
 	return dom, ok, err
 }
@@ -62,8 +64,10 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
+	checkTunnel := d.newTunnelCheck()
 	for i := range domains {
 		domains[i].Hardware.Platform = platformName
+		checkTunnel(&domains[i])
 	}
 	d.blockSharedWriters(ctx, domains)
 	d.updateProgress(ctx)

@@ -20,6 +20,9 @@ func checkAgent(ctx context.Context, client *api.Client) Finding {
 	if err != nil {
 		return newWarning(check, err.Error(), "run systemctl start headroom")
 	}
+	if s.Hypervisor.MigrationBlocker != "" {
+		return newFailure(check, "runs, but cannot migrate VMs", s.Hypervisor.MigrationBlocker)
+	}
 	if !s.Ready {
 		return newWarning(check, "runs, but may not move VMs: "+strings.Join(s.NotReady, "; "), "")
 	}

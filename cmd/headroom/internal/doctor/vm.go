@@ -26,6 +26,9 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	if d.Held != "" {
 		findings = append(findings, newWarning(d.Name, "is not migrated automatically during "+d.Held, "`headroom migrate` and drains still move it"))
 	}
+	if d.LastFailure != nil {
+		findings = append(findings, newWarning(d.Name, "its last migration, to "+d.LastFailure.To+", failed: "+d.LastFailure.Reason, ""))
+	}
 	add(d.Name, d.Obstacles)
 	accept, accepts := 0, "could take it now"
 	if len(d.Obstacles) > 0 {
