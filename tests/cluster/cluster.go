@@ -1,6 +1,7 @@
 // Package cluster runs agents on the hosts of a lab (package lab), for the demo and the
 // end-to-end tests. It does what an operator would do, with the built program: it creates keys
-// and certificates, writes configurations, installs libvirt's hook and starts the agents.
+// and certificates, writes configurations, installs libvirt's hook and starts the agents
+// with the user, groups and capabilities of the packaged unit.
 // Package simcluster does the same for simulated hosts.
 //
 // New prepares the hosts of a lab. Node.Start starts an agent; Stop and Kill end it and wait
@@ -45,7 +46,13 @@ type Node struct {
 	Client *api.Client
 	// Program is the path of headroom on this host. Change it only while the agent does not run.
 	Program string
-	dir     string
+	// Wrapper is a command through which root runs the program, for example to give it other mounts.
+	Wrapper []string
+	// Service has the privileges of the agent's next start.
+	Service Service
+
+	dir            string
+	currentProgram string // as opposed to an earlier release
 
 	mu   sync.Mutex
 	cmd  *exec.Cmd     // nil when not running; guarded by mu
@@ -114,7 +121,11 @@ func (c *Cluster) newNode(ctx context.Context, h *lab.Host) (*Node, error) {
 			return nil, fmt.Errorf("copy %s: %w", name, err)
 		}
 	}
-	return &Node{Host: h, dir: dir, Program: c.bin, Client: api.NewClient(filepath.Join(dir, "s"))}, nil
+	service, err := ReadService()
+	if err != nil {
+		return nil, err
+	}
+	return &Node{Host: h, dir: dir, Program: c.bin, currentProgram: c.bin, Service: service, Client: api.NewClient(filepath.Join(dir, "s"))}, nil
 }
 
 func runProgram(ctx context.Context, bin string, args ...string) error {
@@ -167,14 +178,21 @@ func (n *Node) configPath() string { return filepath.Join(n.dir, "headroom.toml"
 // Start starts the agent, and returns when it answers on its socket.
 func (n *Node) Start(ctx context.Context) error { return n.StartUnder(ctx) }
 
-// StartUnder is Start with another command, such as setpriv, that runs the agent.
+// StartUnder is Start with another command, such as unshare, that runs as root before the agent.
 func (n *Node) StartUnder(ctx context.Context, command ...string) error {
 	log, err := os.OpenFile(n.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("agent log: %w", err)
 	}
 	defer log.Close()
-	cmd := n.Host.Command(context.WithoutCancel(ctx), append(slices.Clone(command), n.Program, "agent", "--config", n.configPath())...)
+
+	dropPrivileges, err := n.prepareService(ctx)
+	if err != nil {
+		return err
+	}
+
+	agent := []string{n.Program, "agent", "--config", n.configPath()}
+	cmd := n.Host.Command(context.WithoutCancel(ctx), slices.Concat(n.Wrapper, command, dropPrivileges, agent)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the agent of %s: %w", n.Host.Name(), err)
@@ -309,7 +327,7 @@ func (c *Cluster) Node(name string) (*Node, error) {
 // Headroom runs a command of the headroom program on the host, and returns its standard output.
 // The error contains its standard error.
 func (n *Node) Headroom(ctx context.Context, args ...string) (string, error) {
-	cmd := n.Host.Command(ctx, append([]string{n.Program, "--socket", n.Socket()}, args...)...)
+	cmd := n.Host.Command(ctx, slices.Concat(n.Wrapper, []string{n.Program, "--socket", n.Socket()}, args)...)
 	var errOut strings.Builder
 	cmd.Stderr = &errOut
 	out, err := cmd.Output()

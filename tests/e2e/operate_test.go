@@ -269,9 +269,6 @@ func TestWrongConfiguration(t *testing.T) {
 	}
 }
 
-// withoutBPF starts a program without the capabilities for eBPF.
-var withoutBPF = []string{"setpriv", "--bounding-set", "-bpf,-perfmon,-sys_admin", "--"}
-
 // TestMissingCapability starts agents without CAP_BPF. They must use procfs and say why. If
 // the configuration does not allow procfs, they must fail and name the capability.
 func TestMissingCapability(t *testing.T) {
@@ -280,7 +277,10 @@ func TestMissingCapability(t *testing.T) {
 	if _, err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.StartUnder(t.Context(), withoutBPF...); err != nil {
+	packaged := n.Service
+	t.Cleanup(func() { n.Service = packaged })
+	n.Service.Ambient = nil
+	if err := n.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	out, err := n.Headroom(t.Context(), "status")
@@ -293,7 +293,7 @@ func TestMissingCapability(t *testing.T) {
 	if err := c.Configure("advise", map[string]string{"sampling.tiers": `["syscall"]`}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.StartUnder(t.Context(), withoutBPF...); err == nil || !strings.Contains(err.Error(), "CAP_BPF") {
+	if err := n.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "CAP_BPF") {
 		t.Errorf("start with only the tier syscall: %v, want an error that names CAP_BPF", err)
 	}
 }

@@ -128,7 +128,7 @@ func (h *Host) writeFiles() error {
 		"hostname":                  h.name + "\n",
 		"hosts":                     h.lab.hostsFile(),
 		"etc-libvirt/libvirtd.conf": h.libvirtdConf(),
-		"etc-libvirt/qemu.conf":     h.qemuConf(),
+		"etc-libvirt/qemu.conf":     h.qemuConf(QEMUAsRoot),
 		"run/headroom-lab/machine":  filepath.Join(h.MachineCgroup(), "cgroup.procs") + "\n",
 	}
 	for name, text := range files {

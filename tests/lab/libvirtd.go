@@ -27,7 +27,8 @@ listen_addr = "%s"
 auth_tcp = "none"
 auth_unix_ro = "none"
 auth_unix_rw = "none"
-unix_sock_rw_perms = "0700"
+unix_sock_group = "libvirt"
+unix_sock_rw_perms = "0770"
 host_uuid = "%s"
 log_level = 3
 log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
@@ -36,19 +37,24 @@ log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
 
 // qemuConf disables what the lab does itself, such as cgroups, and what does not work
 // in its namespaces.
-func (h *Host) qemuConf() string {
-	return fmt.Sprintf(`user = "root"
-group = "root"
+func (h *Host) qemuConf(user QEMUUser) string {
+	dynamicOwnership := 1
+	if user == QEMUAsRoot {
+		dynamicOwnership = 0
+	}
+
+	return fmt.Sprintf(`user = "%s"
+group = "%s"
 security_driver = "none"
 cgroup_controllers = []
 namespaces = []
 remember_owner = 0
-dynamic_ownership = 0
+dynamic_ownership = %d
 stdio_handler = "file"
 migration_address = "%s"
 migration_host = "%s"
 migrate_tls_x509_cert_dir = "%s"
-`, h.addr, h.addr, MigrationCerts)
+`, user, user, dynamicOwnership, h.addr, h.addr, MigrationCerts)
 }
 
 // StartLibvirtd starts the host's libvirtd and returns when it answers. It returns nil

@@ -169,9 +169,7 @@ func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Clust
 }
 
 // inNode runs a program with more files in /etc, which no other process sees.
-const inNode = `#!/bin/sh
-exec unshare --mount sh -c 'mount -t overlay overlay -o "lowerdir=$0:/etc" /etc && exec "$@"' %q %q "$@"
-`
+const inNode = `mount -t overlay overlay -o "lowerdir=$0:/etc" /etc && exec "$@"`
 
 func etcOf(n *cluster.Node) string { return filepath.Join(n.Host.Dir(), "etc") }
 
@@ -184,16 +182,19 @@ func (c *Cluster) addNode(ctx context.Context, n *cluster.Node) error {
 		ErrorLog: log.New(io.Discard, "", 0)}}
 	server.StartTLS()
 	context.AfterFunc(c.ctx, func() { server.CloseClientConnections(); server.Close() })
-	script := filepath.Join(n.Host.Dir(), "headroom-on-node")
-	err = errors.Join(writeFile(script, fmt.Sprintf(inNode, etcOf(n), n.Program)),
-		writeFile(filepath.Join(etcOf(n), "machine-id"), n.Host.MachineID()+"\n"))
-	n.Program = script
+	n.Wrapper = []string{"unshare", "--mount", "sh", "-c", inNode, etcOf(n)}
+	n.Service, err = cluster.ReadService("headroom-generator")
+	err = errors.Join(err, writeAgentFile(filepath.Join(etcOf(n), "machine-id"), n.Host.MachineID()+"\n"))
 	_, errRun := n.Host.Exec(ctx, "mkdir", "-p", "/run/qemu-server")
 	return errors.Join(err, errRun)
 }
 
 func writeFile(path, text string) error {
-	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o700))
+	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o700))
+}
+
+func writeAgentFile(path, text string) error {
+	return errors.Join(writeFile(path, text), os.Chown(path, cluster.ServiceID, cluster.ServiceID))
 }
 
 func tokenFileOf(n *cluster.Node) string { return filepath.Join(etcOf(n), "headroom/proxmox.token") }
@@ -211,7 +212,7 @@ func (c *Cluster) Reset() error {
 	c.state = newState()
 	for _, n := range c.Agents.Nodes {
 		_ = os.Remove(n.Log()) // there is none at first
-		err = errors.Join(err, writeFile(tokenFileOf(n), token+"\n"))
+		err = errors.Join(err, writeAgentFile(tokenFileOf(n), token+"\n"))
 	}
 	return err
 }
