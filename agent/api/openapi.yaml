@@ -2509,6 +2509,10 @@ components:
         held:
           description: held says why only an operator or a drain migrates the VM for now.
           type: string
+        last_failure:
+          allOf:
+          - $ref: '#/components/schemas/Migration'
+          description: last_failure is the VM's latest migration, if that has failed. Its cause may be one that no check can see.
       required:
       - vm
       - name
@@ -3556,6 +3560,9 @@ components:
         connected:
           type: boolean
         error:
+          type: string
+        migration_blocker:
+          description: migration_blocker says why no running VM can leave this host or arrive.
           type: string
       required:
       - driver
