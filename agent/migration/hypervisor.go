@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"headroom/agent/hypervisor"
@@ -45,11 +46,12 @@ func (m *Manager) callHypervisor(ctx context.Context, vm negotiate.VMID, e negot
 	}
 }
 
+// errorText returns one line. libvirt quotes the output of QEMU and of hooks, which would break the tables of previews.
 func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return err.Error()
+	return strings.ReplaceAll(err.Error(), "\n", " ")
 }
 
 // updateMetadata reads the VM's metadata, changes it and writes it back.
