@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/tests/parity"
 	"headroom/tests/storage"
 )
 
@@ -29,6 +30,9 @@ type figures struct {
 	CasesRepeated        int      `json:"cases_repeated"`
 	DryRuns              int      `json:"dry_runs"`
 	GuestMigrations      int      `json:"guest_migrations"`
+
+	// Figures are absent unless the part parity has run.
+	*parity.Figures
 
 	stepsByKind map[storage.Kind]int
 }

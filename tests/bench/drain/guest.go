@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	_ "embed"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +12,8 @@ import (
 	"headroom/tests/lab/tiny"
 )
 
-//go:embed guest.asm
-var guestSource string
-
 // A guest's disk has the boot sector, the records, random data from payloadOffset on, and a hole.
 const (
-	sectorBytes   = 512
 	payloadOffset = 16 << 20
 	payloadBytes  = 80 << 20
 	diskBytes     = 256 << 20
@@ -33,7 +27,7 @@ func newPayload() []byte {
 
 // writeImage writes the raw disk image of a guest.
 func writeImage(ctx context.Context, path string, payload []byte, isBusy bool) error {
-	if err := tiny.Assemble(ctx, guestSource, path, isBusy); err != nil {
+	if err := tiny.BuildRecorder(ctx, path, isBusy); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -44,45 +38,16 @@ func writeImage(ctx context.Context, path string, payload []byte, isBusy bool) e
 	return errors.Join(err, f.Truncate(diskBytes), f.Close())
 }
 
-// records describes what a guest has written since its last boot.
-type records struct {
-	bootID uint32
-	count  uint32
-}
-
 // readDisk returns an error if a record is missing or the payload differs.
-func readDisk(disk io.Reader, payload []byte) (records, error) {
+func readDisk(disk io.Reader, payload []byte) (tiny.Records, error) {
 	content := make([]byte, payloadOffset+len(payload))
 	if _, err := io.ReadFull(disk, content); err != nil {
-		return records{}, fmt.Errorf("read the disk: %w", err)
+		return tiny.Records{}, fmt.Errorf("read the disk: %w", err)
 	}
 	if !bytes.Equal(content[payloadOffset:], payload) {
-		return records{}, errors.New("the disk's data differs")
+		return tiny.Records{}, errors.New("the disk's data differs")
 	}
-	found := records{bootID: binary.LittleEndian.Uint32(content[sectorBytes+4:])}
-	for sector := uint32(1); sector < payloadOffset/sectorBytes; sector++ {
-		record := content[sector*sectorBytes:]
-		number, bootID := binary.LittleEndian.Uint32(record), binary.LittleEndian.Uint32(record[4:])
-		if number != sector || bootID != found.bootID {
-			continue
-		}
-		found.count++
-		if found.count != sector {
-			return records{}, fmt.Errorf("record %d is missing", found.count)
-		}
-	}
-	return found, nil
-}
-
-// checkContinues returns an error unless the records are the earlier ones, and possibly more.
-func (r records) checkContinues(earlier records) error {
-	if r.bootID != earlier.bootID {
-		return errors.New("the records are those of another boot")
-	}
-	if r.count < earlier.count {
-		return fmt.Errorf("%d of %d records are left", r.count, earlier.count)
-	}
-	return nil
+	return tiny.ReadRecords(content[:payloadOffset])
 }
 
 // findEndorsementKey returns the RSA modulus of the first certificate in swtpm's state. Each new TPM has another.

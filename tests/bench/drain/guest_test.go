@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"testing"
+
+	"headroom/tests/lab/tiny"
 )
 
 func TestEachKindOfLossIsFound(t *testing.T) {
-	earlier := records{bootID: 7, count: 3}
+	earlier := tiny.Records{BootID: 7, Count: 3}
 	for name, c := range map[string]struct {
 		bootIDs  []uint32 // of the sectors from 1 on; 0: never written
 		payload  string
@@ -28,13 +30,13 @@ func TestEachKindOfLossIsFound(t *testing.T) {
 		copy(disk[payloadOffset:], c.payload)
 		for i, bootID := range c.bootIDs {
 			if sector := uint32(i + 1); bootID != 0 {
-				binary.LittleEndian.PutUint32(disk[sector*sectorBytes:], sector)
-				binary.LittleEndian.PutUint32(disk[sector*sectorBytes+4:], bootID)
+				binary.LittleEndian.PutUint32(disk[sector*tiny.SectorBytes:], sector)
+				binary.LittleEndian.PutUint32(disk[sector*tiny.SectorBytes+4:], bootID)
 			}
 		}
 		found, err := readDisk(bytes.NewReader(disk), []byte("data"))
 		if err == nil {
-			err = found.checkContinues(earlier)
+			err = found.CheckContinues(earlier)
 		}
 		if (err == nil) != c.isIntact {
 			t.Errorf("%s: got the error %v", name, err)

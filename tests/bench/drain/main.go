@@ -5,7 +5,8 @@
 //	make bench-drain ARGS='-out bin/drain.jsonl -only virsh'
 //
 // The cases are in shapes.go, kills.go, advice.go, operations.go and speed.go. play.go plays one, and vm.go has the
-// checks that every VM must pass afterwards. histories.go plays the random histories of package storage.
+// checks that every VM must pass afterwards. histories.go plays the random histories of package storage,
+// and parity.go the cases of package parity.
 package main
 
 import (
@@ -62,14 +63,14 @@ func runBenchmark() {
 	}
 	runner.Main(runner.Benchmark[figures]{
 		Name: "drain", Title: "Migrations and drains", Summary: pageSummary,
-		Parts: append(names, storagePart, guestsPart, linkPart), KeepsResults: true, Measure: b.measure,
+		Parts: append(names, storagePart, guestsPart, linkPart, parityPart), KeepsResults: true, Measure: b.measure,
 	})
 }
 
 func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, error) {
 	names := b.listCaseNames()
-	if !slices.ContainsFunc(names, b.results.Match.MatchString) {
-		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/drain.md lists them", &b.results.Match)
+	if !slices.ContainsFunc(slices.Concat(names, listParityNames()), b.results.Match.MatchString) {
+		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/drain.md and parity.md list them", &b.results.Match)
 	}
 	if err := b.results.Load(run.Page); err != nil {
 		return figures{}, err
@@ -91,6 +92,7 @@ func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, erro
 	})
 
 	f := sumOutcomes(b.results.ByName())
+	run.MeasurePart(ctx, parityPart, func() error { return b.measureParity(ctx, run.Doc, &f) })
 	err := errors.Join(stopErr, b.results.EndRun(), b.results.checkPassed())
 	run.LacksSections = slices.ContainsFunc(names, b.results.IsOpen)
 	if run.LacksSections || err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headroom/tests/lab"
+	"headroom/tests/lab/tiny"
 )
 
 //go:embed functions.sh
@@ -39,7 +40,7 @@ type vm struct {
 }
 
 type vmState struct {
-	records     records
+	records     tiny.Records
 	description string
 }
 
@@ -131,7 +132,7 @@ func (v *vm) recordState(ctx context.Context) error {
 		return err
 	}
 	v.want, err = v.readState(ctx, h)
-	if err == nil && v.want.records.count == 0 && !v.shape.isWindows {
+	if err == nil && v.want.records.Count == 0 && !v.shape.isWindows {
 		return errors.New("the guest has written no record")
 	}
 	return err
@@ -158,15 +159,15 @@ func (v *vm) describe(ctx context.Context, h host) (string, error) {
 	return fmt.Sprintf("%s TPM: %x", joinLines(description), sha256.Sum256(key)), err
 }
 
-func (v *vm) readRecords(ctx context.Context, h host) (records, error) {
+func (v *vm) readRecords(ctx context.Context, h host) (tiny.Records, error) {
 	path := filepath.Join(v.site.workDir(), v.name+".export")
 	defer os.Remove(path)
 	if err := v.run(ctx, h, "export_disk "+path); err != nil {
-		return records{}, err
+		return tiny.Records{}, err
 	}
 	disk, err := os.Open(path)
 	if err != nil {
-		return records{}, err
+		return tiny.Records{}, err
 	}
 	defer disk.Close()
 	return readDisk(disk, v.site.payload)
@@ -190,7 +191,7 @@ func (v *vm) checkState(ctx context.Context) (host, error) {
 	if got.description != v.want.description {
 		return h, fmt.Errorf("it was %q, and is %q", v.want.description, got.description)
 	}
-	if err := got.records.checkContinues(v.want.records); err != nil {
+	if err := got.records.CheckContinues(v.want.records); err != nil {
 		return h, err
 	}
 	v.want = got

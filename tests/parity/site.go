@@ -1,0 +1,92 @@
+package parity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"headroom/tests/cluster"
+	"headroom/tests/faults"
+	"headroom/tests/lab"
+	"headroom/tests/lab/tiny"
+)
+
+// Site migrates VMs between the first two hosts of a cluster. QEMU runs as root on the first, and as libvirt-qemu on the second.
+type Site struct {
+	cluster    *cluster.Cluster
+	storage    *lab.Host
+	bootSector []byte
+}
+
+// NewSite prepares a cluster. Its last host serves the shared storage.
+func NewSite(ctx context.Context, c *cluster.Cluster) (*Site, error) {
+	s := &Site{cluster: c, storage: c.Lab.Host(len(c.Nodes) - 1)}
+
+	const diskBytes = 4 << 20 // for the records of 20 minutes
+	err := errors.Join(
+		c.Lab.ShareStorage(ctx, s.storage),
+		c.Lab.Host(1).SetQEMUUser(ctx, lab.QEMUUnprivileged),
+		tiny.BuildRecorder(ctx, s.templatePath(), false),
+		os.Truncate(s.templatePath(), diskBytes))
+	if err != nil {
+		return nil, err
+	}
+
+	template, err := os.ReadFile(s.templatePath())
+	if err != nil {
+		return nil, err
+	}
+	s.bootSector = template[:tiny.SectorBytes]
+	return s, nil
+}
+
+// Close lets QEMU run as root again.
+func (s *Site) Close(ctx context.Context) error {
+	return s.cluster.Lab.Host(1).SetQEMUUser(ctx, lab.QEMUAsRoot)
+}
+
+func (s *Site) templatePath() string { return filepath.Join(s.storage.Dir(), "parity.raw") }
+
+// Play starts the VMs of a few cases on alternate hosts, starts new agents, and migrates each VM there and back.
+// A case that could not be played has no outcome, and is named in the error.
+func (s *Site) Play(ctx context.Context, cases []Case) (map[string]Outcome, error) {
+	errs := []error{s.cluster.Kill()}
+	var guests []*guest
+	for i := range cases {
+		g := &guest{Case: &cases[i], site: s, host: s.cluster.Nodes[i%2], peer: s.cluster.Nodes[1-i%2]}
+		if err := g.create(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("create %s: %w", g.Name, err), g.remove(ctx))
+			continue
+		}
+		guests = append(guests, g)
+	}
+
+	startErr := s.cluster.Reset(ctx, cluster.StorageSettings())
+	outcomes := map[string]Outcome{}
+	for _, g := range guests {
+		if startErr == nil {
+			outcome, err := g.playRoundTrip(ctx)
+			if err == nil {
+				outcomes[g.Name] = outcome
+			}
+			errs = append(errs, err)
+		}
+		errs = append(errs, g.remove(ctx))
+	}
+	return outcomes, errors.Join(append(errs, startErr)...)
+}
+
+// stepLimit ends a command or a wait.
+const stepLimit = 2 * time.Minute
+
+// retry calls check until it succeeds. After stepLimit it returns the last error.
+func retry(ctx context.Context, check func() error) (err error) {
+	faults.PollUntil(ctx, 200*time.Millisecond, stepLimit, func() bool {
+		err = check()
+		return err == nil
+	})
+	return err
+}
