@@ -92,11 +92,25 @@ func (t *mailTarget) sendTo(ctx context.Context, m Message, to ...string) error 
 	if err != nil {
 		return err
 	}
-	dial := func(context.Context, string, string) (net.Conn, error) { return t.dialServer(ctx) }
-	options := []mail.Option{mail.WithDialContextFunc(dial), mail.WithTimeout(Timeout), mail.WithTLSPolicy(t.startTLS), mail.WithTLSConfig(t.tls)}
+
+	hostname := findFullHostname(ctx)
+	conn, err := t.dialServer(ctx)
+	if err != nil && ctx.Err() != nil {
+		return newTimeoutError(t.host)
+	}
+	if err != nil {
+		return fmt.Errorf("dial failed: %w", err)
+	}
+
+	local := conn.LocalAddr().(*net.TCPAddr).AddrPort().Addr()
+	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	options := []mail.Option{mail.WithDialContextFunc(dial), mail.WithTimeout(Timeout), mail.WithTLSPolicy(t.startTLS), mail.WithTLSConfig(t.tls),
+		mail.WithHELO(chooseGreeting(hostname, local))}
 	password, _ := t.login.Password()
 	if t.login != nil {
-		options = append(options, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(t.login.Username()), mail.WithPassword(password))
+		// A login always has TLS. Servers also offer mechanisms that their password store cannot check, as with saslauthd.
+		mechanisms := mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlain, mail.SMTPAuthLogin)
+		options = append(options, mechanisms, mail.WithUsername(t.login.Username()), mail.WithPassword(password))
 	}
 	client, err := mail.NewClient(t.host, options...)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http/httptest"
 	"net/mail"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -112,6 +113,19 @@ func TestRefusedAddressDoesNotCutOffTheOthers(t *testing.T) {
 		expectError(t, refused, target.Send(t.Context(), sample), "only 1 of 2 recipients were reached: "+refused)
 		if files := must(filepath.Glob(filepath.Join(s.maildir, "new", "*"))); len(files) != i+1 {
 			t.Errorf("%s: %d mails have arrived", refused, len(files))
+		}
+	}
+}
+
+func TestGreetingIsAFullNameOrAnAddress(t *testing.T) {
+	for _, c := range []struct{ name, address, want string }{
+		{"hv1.example.org", "192.0.2.1", "hv1.example.org"},
+		{"hv1", "::ffff:192.0.2.1", "[192.0.2.1]"},
+		{"hv_1.lan", "fe80::1%eth0", "[IPv6:fe80::1]"},
+	} {
+		got := chooseGreeting(c.name, netip.MustParseAddr(c.address))
+		if got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

@@ -4,15 +4,21 @@ import ssl
 import sys
 
 from aiosmtpd.handlers import Mailbox
-from aiosmtpd.smtp import SMTP
+from aiosmtpd.smtp import SMTP, AuthResult
 
 
 class FilteringMailbox(Mailbox):
     async def handle_RCPT(self, server, session, envelope, address, options):
+        if "." not in session.host_name:  # as Postfix with reject_non_fqdn_helo_hostname
+            return "504 Need a fully qualified host name"
         if address.startswith("deleted@"):
             return "550 User unknown"
         envelope.rcpt_tos.append(address)
         return "250 OK"
+
+    async def auth_CRAM__MD5(self, server, arguments):
+        """Postfix with saslauthd offers this mechanism too, and cannot check it."""
+        return AuthResult(success=False, handled=False)
 
     async def handle_DATA(self, server, session, envelope):
         if "unverified@example.org" in envelope.rcpt_tos:
