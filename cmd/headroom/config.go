@@ -31,6 +31,7 @@ A warning marks a setting that is valid but probably unintended. It does not sto
 from starting.`
 	check.Flags().BoolVar(&c.strict, "strict", false, "fail on warnings too")
 	cmd.AddCommand(check, c.newSubcommand("show", "Print all settings as they are read from a file, with the defaults", c.show))
+	cmd.AddCommand(newSetNotifyURLCommand())
 	return cmd
 }
 

@@ -22,6 +22,7 @@ type installCmd struct {
 	packages               []string
 	dir, cluster, settings string
 	operator, sshConfig    string
+	notifyURLFile          string
 	network                netip.Prefix
 	dryRun, yes            bool
 
@@ -62,6 +63,8 @@ func (c *installCmd) newCommand() *cobra.Command {
 	f.TextVar(&c.network, "network", netip.Prefix{},
 		"`CIDR` of the network for the agents and their migrations (default: the members' subnet, or what ssh reaches)")
 	f.StringVar(&c.settings, "settings", "", "`file` with settings for the new hosts, in the form of headroom.toml")
+	f.StringVar(&c.notifyURLFile, "notify-url-file", "",
+		"`file` with the URL to which the hosts send notifications (default for hosts without one: that of an earlier run)")
 	f.StringVar(&c.operator, "operator", "", "`name` in your certificate (default: your user name)")
 	f.StringVar(&c.sshConfig, "ssh-config", "", "`file` to use instead of ~/.ssh/config")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan, and change nothing")
@@ -122,7 +125,12 @@ func (c *installCmd) readCluster() (install.Cluster, error) {
 	if err != nil {
 		return install.Cluster{}, fmt.Errorf("CA directory: %w; name one with --dir", err)
 	}
-	return install.ReadCluster(dir, c.cluster, settings)
+	cluster, err := install.ReadCluster(dir, c.cluster, settings)
+	if err != nil {
+		return cluster, err
+	}
+	err = cluster.ReadNotifyTarget(c.notifyURLFile)
+	return cluster, err
 }
 
 // chooseDir puts a new CA where the renewal timer looks for it. The current directory is usually the source tree.
@@ -181,7 +189,7 @@ func (c *installCmd) closeSessions() {
 }
 
 func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, plan install.Plan, access operatorAccess) error {
-	hasChanges := access.isDue || plan.HasStep(install.StepInstall, install.StepUpgrade, install.StepToken)
+	hasChanges := access.isDue || plan.HasStep(install.StepInstall, install.StepUpgrade, install.StepToken, install.StepNotify)
 	if hasChanges && !c.yes {
 		if err := c.prompt.Confirm(ctx); err != nil {
 			return err
@@ -196,5 +204,8 @@ func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, pla
 		return fmt.Errorf("the installation is incomplete; fix the cause, and repeat the command:\n%w", err)
 	}
 	cli.WriteRow(out, "Done: all named hosts are in cluster "+cluster.Name+".")
+	if plan.HasStep(install.StepNotify) {
+		cli.WriteRow(out, "Check the notification target with `headroom health --test-notification`.")
+	}
 	return c.grantAccess(ctx, cluster, access)
 }

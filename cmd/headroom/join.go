@@ -288,6 +288,9 @@ func (c *joinCmd) startMember(ctx context.Context, others bool) error {
 		s, err := c.useClient().Status(ctx)
 		if err == nil && (s.Mesh.Alive > 1 || !others) {
 			fmt.Fprintf(c.out, "%s is in the cluster: %d of %d hosts are alive.\n", s.HostName, s.Mesh.Alive, s.Mesh.Members)
+			if c.stdio { // `headroom install` checks the hosts when all have joined
+				return nil
+			}
 			return c.showProblems(ctx)
 		}
 		select {

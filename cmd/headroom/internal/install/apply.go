@@ -22,6 +22,7 @@ import (
 var packageScript string
 
 const (
+	installedProgram = "/usr/bin/headroom"
 	maxParallelHosts = 8
 	// gossipTimeout is how long the hosts may take to learn of each other.
 	gossipTimeout = 90 * time.Second
@@ -30,6 +31,7 @@ const (
 // installer applies a plan.
 type installer struct {
 	invitation *invitation
+	notify     notifyTarget
 
 	// serial is held for steps that run on one host at a time.
 	serial           sync.Mutex
@@ -41,7 +43,11 @@ type installer struct {
 
 // Apply changes the hosts, and waits until they form a cluster. The CA must exist. If a host fails, the others continue.
 func (p Plan) Apply(ctx context.Context, out io.Writer) error {
-	i := &installer{out: out}
+	if err := p.cluster.saveNotifyTarget(); err != nil {
+		return err
+	}
+
+	i := &installer{out: out, notify: p.cluster.notify}
 	if n := p.countHosts(StepJoin); n > 0 {
 		var err error
 		if i.invitation, err = startInvitation(ctx, p.cluster, n); err != nil {
@@ -61,7 +67,28 @@ func (p Plan) Apply(ctx context.Context, out io.Writer) error {
 	if group.Wait() != nil {
 		return errors.Join(failures...)
 	}
-	return p.awaitMembers(ctx)
+	return i.checkHosts(ctx, p)
+}
+
+// checkHosts waits until the first host and each new one see the cluster, and prints what the new ones lack.
+func (i *installer) checkHosts(ctx context.Context, p Plan) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxParallelHosts)
+	for n, h := range p.Hosts {
+		hasJoined := slices.Contains(h.Steps, StepJoin)
+		if n > 0 && !hasJoined {
+			continue
+		}
+
+		group.Go(func() error {
+			err := p.awaitMembers(ctx, h)
+			if err == nil && hasJoined {
+				i.printProgress(h, runDoctor(ctx, h.host.session, installedProgram))
+			}
+			return err
+		})
+	}
+	return group.Wait()
 }
 
 func (i *installer) changeHost(ctx context.Context, h HostPlan) error {
@@ -86,6 +113,8 @@ func (i *installer) runStep(ctx context.Context, h HostPlan, step Step) error {
 		return installPackage(ctx, h)
 	case StepUpgrade:
 		return i.upgradePackage(ctx, h)
+	case StepNotify:
+		return i.notify.setOnHost(ctx, h.host.session, installedProgram)
 	case StepToken:
 		return createToken(ctx, h.host.session)
 	}
@@ -124,13 +153,12 @@ func (i *installer) printProgress(h HostPlan, text string) {
 	}
 }
 
-// awaitMembers waits until the first host sees all named hosts, and the rest of the cluster. A host
+// awaitMembers waits until a host sees all named hosts, and the rest of the cluster. A host
 // that a firewall has kept out of the cluster has no step left when the command is repeated.
-func (p Plan) awaitMembers(ctx context.Context) error {
-	first := p.Hosts[0]
+func (p Plan) awaitMembers(ctx context.Context, h HostPlan) error {
 	deadline := time.Now().Add(gossipTimeout)
 	for {
-		out, err := first.host.session.runScript(ctx, "/usr/bin/headroom --json --socket /run/headroom/headroom.sock members", nil)
+		out, err := h.host.session.runScript(ctx, installedProgram+" --json --socket /run/headroom/headroom.sock members", nil)
 		if err == nil {
 			err = p.checkMembers([]byte(out))
 		}
@@ -138,7 +166,7 @@ func (p Plan) awaitMembers(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s: %w", first.Name, err)
+			return fmt.Errorf("%s: %w", h.Name, err)
 		}
 		select {
 		case <-ctx.Done():

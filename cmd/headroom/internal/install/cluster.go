@@ -25,6 +25,7 @@ type Cluster struct {
 	Dir, Name string
 	// settings are those for new hosts, in TOML.
 	settings []byte
+	notify   notifyTarget
 	// ca is nil if the cluster does not exist yet.
 	ca    []byte
 	hosts []invite.HostRecord

@@ -38,6 +38,9 @@ func (p Plan) Describe(out io.Writer) error {
 	if p.HasStep(StepToken) {
 		cli.WriteRow(w, tokenExplanation)
 	}
+	for _, line := range p.describeNotifyTarget() {
+		cli.WriteRow(w, line)
+	}
 	return w.Flush()
 }
 
@@ -49,6 +52,10 @@ func (h HostPlan) describeStep(step Step) string {
 		return "upgrade " + h.host.version + " to " + h.deb.Version
 	case step == StepToken:
 		return "create an API token"
+	case step == StepNotify && h.host.settings.Events.NotifyURLFile != "":
+		return "replace the notification target"
+	case step == StepNotify:
+		return "set the notification target"
 	case h.host.isMember():
 		return "rejoin and restart the agent"
 	}

@@ -47,14 +47,19 @@ type Host struct {
 	isCurrent bool
 	settings  hostSettings
 	ca        []byte
+	// notifyHash is the SHA-256 of the file at notifyPath.
+	notifyHash string
 	// isGossiping says that the agent runs as a member of a cluster.
 	isGossiping bool
 }
 
 // hostSettings has the part of a configuration that the plan depends on. The rest may be that of a later release.
 type hostSettings struct {
-	Agent struct{ Mode string }
-	Mesh  struct{ Cluster, Name, Bind string }
+	Agent  struct{ Mode string }
+	Mesh   struct{ Cluster, Name, Bind string }
+	Events struct {
+		NotifyURLFile string `toml:"notify_url_file"`
+	}
 }
 
 func (s hostSettings) onlyAdvises() bool { return s.Agent.Mode == "" || s.Agent.Mode == "advise" }
@@ -96,6 +101,7 @@ func parseHost(out string, asked, answered time.Time) (Host, error) {
 		return h, fmt.Errorf("%s is not valid: run `headroom config check` there", config.DefaultPath)
 	}
 	h.name = cmp.Or(h.settings.Mesh.Name, values["name"])
+	h.notifyHash = values["notify_hash"]
 	h.unconfigured = strings.Fields(values["unconfigured"])
 	for word := range strings.FieldsSeq(values["addresses"]) {
 		if subnet, err := netip.ParsePrefix(word); err == nil { // a point-to-point address has none

@@ -20,6 +20,7 @@ echo "unconfigured=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | awk '
 if grep -q ":$(stat -c %i /var/lib/dpkg/lock-frontend) " /proc/locks; then echo locked=yes; fi
 echo "config=$(base64 -w0 /etc/headroom/headroom.toml)"
 echo "ca=$(base64 -w0 /etc/headroom/ca.pem)"
+echo "notify_hash=$(sha256sum /etc/headroom/notify.url | cut -d ' ' -f 1)"
 if [ -d /etc/pve ] && command -v pveum >/dev/null && ! [ -s /etc/headroom/proxmox.token ]; then echo lacks_token=yes; fi
 
 if pve-firewall status | grep -q 'Status: enabled'; then echo firewall=pve-firewall

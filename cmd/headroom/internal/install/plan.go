@@ -30,6 +30,7 @@ const (
 	StepUpgrade Step = "upgrade"
 	StepToken   Step = "token"
 	StepJoin    Step = "join"
+	StepNotify  Step = "notify"
 )
 
 // HostPlan is what one host lacks.
@@ -105,6 +106,9 @@ func planHost(cluster Cluster, h Host, packages map[string]Package, network neti
 			return HostPlan{}, err
 		}
 		p.Steps = append(p.Steps, StepJoin)
+	}
+	if cluster.notify.isDueOn(h) {
+		p.Steps = append(p.Steps, StepNotify)
 	}
 	return p, nil
 }
