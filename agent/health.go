@@ -36,9 +36,12 @@ const (
 )
 
 func (a *Agent) openHealth() (err error) {
+	interval := min(max(healthRounds*a.config().Planner.Round.Duration, minHealthInterval), maxHealthInterval)
 	a.notifier, err = notify.Open(notify.Options{
 		Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log,
 		Settings: func() config.Events { return a.config().Events }, ReadTarget: target.Read,
+		GatherTime:   interval + interval/6, // every host checks once in that time
+		ListProblems: func() []api.HealthProblem { return a.health.Health().Problems },
 	})
 	if err != nil {
 		return err
@@ -46,7 +49,7 @@ func (a *Agent) openHealth() (err error) {
 	checker := &hostChecker{a: a, checkedAt: time.Now()}
 	a.health, err = health.Open(health.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log, Publish: a.events.Publish,
-		Interval:     min(max(healthRounds*a.config().Planner.Round.Duration, minHealthInterval), maxHealthInterval),
+		Interval: interval, LacksData: func() bool { return !a.view.Load().Host.Complete },
 		FindProblems: checker.findProblems, FindDamage: a.findDamage, DescribeHost: a.describeForHealth, Notify: a.notifier.Enqueue,
 		ListSleepingHosts: func() []api.Sleeper { return a.source.Power().Sleepers },
 	})
@@ -99,6 +102,7 @@ type hostChecker struct {
 	unserved    float64 // View.TotalUnserved
 	drainGuests int
 	brokenRules findings
+	hungVMs     health.HungVMFinder
 	proposedVM  planner.VMID // of the latest advice or request for approval
 }
 
@@ -110,6 +114,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 	c.checks++
 	found := slices.Concat(c.brokenRules, c.findContention(now), findLowMemory(now), c.findBlockedRelief(now), c.findProtectionGaps(),
 		c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs(), health.FindLowLocalPools(a.describeStorage()))
+	found = append(found, c.findHungVMs(now)...)
 	found = append(found, a.notifier.FindProblems()...)
 	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
 		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
@@ -219,13 +224,14 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
 		"events.notify_url_file":    "not set",
 	}}
-	if settings.Events.NotifyURLFile != "" { // nobody would be told of the problems of a host without a target
+	if settings.Events.NotifyURLFile != "" { // a host without a target depends on its peers
 		facts.Settings["events.notify_url_file"] = "set"
 	}
 	facts.SharedPools = slices.DeleteFunc(a.describeStorage(), func(p api.StoragePool) bool { return !p.IsShared })
 	facts.SharedStorages = a.describeSharedStorages(now)
 	if !settings.Planner.WaivesFailover {
-		count, _ := a.failover.CountUnprotected() // 0 while it is unknown
+		count, isKnown := a.failover.CountUnprotected()
+		facts.IsFailoverUnknown = !isKnown
 		facts.UnprotectedVMs = count.Short
 		facts.ShortZones = a.failover.ListShortZones()
 		facts.Votes = a.hostInfo().Votes

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/resource"
 	"headroom/agent/internal/thishost/view"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
 )
@@ -75,6 +76,21 @@ func (c *hostChecker) describeContention(pool resource.Pool, victim *vms.VM) str
 		return text
 	}
 	return text + "; largest consumers on this host: " + strings.Join(names, ", ")
+}
+
+func (c *hostChecker) findHungVMs(now *view.View) findings {
+	isInOutage := map[string]bool{}
+	for _, storage := range c.a.sharedStorage.ListStates() {
+		for _, id := range storage.VMs {
+			isInOutage[id] = isInOutage[id] || storage.Outage != resource.NoOutage
+		}
+	}
+
+	var domains []*platform.Domain
+	for i := range now.VMs {
+		domains = append(domains, &now.VMs[i].Domain)
+	}
+	return c.hungVMs.FindProblems(domains, isInOutage)
 }
 
 // findLowMemory needs no contention: without swap, the kernel kills a VM before any has lost time.

@@ -342,9 +342,11 @@ func playNotifications(c cluster) {
 
 	c.hv1.Run("PYTHONUNBUFFERED=1 aiosmtpd -n -l " + c.hv1.Address() + ":25 >/run/mail 2>&1 &")
 	awaitSuccess("ss -ltn | grep ':25 '")
+	c.hv2.Run("systemctl restart headroom") // it retries at once
+	awaitSuccess("grep 'WARNING history_damaged on hv2' /run/mail")
 	c.hv2.Run("rm -r /var/lib/headroom/history.damaged; systemctl restart headroom")
 	awaitSuccess("grep 'RESOLVED history_damaged on hv2' /run/mail")
 	c.AwaitWhole()
 	c.Admin.Run("headroom cert operator ann; " + test)
-	c.expectText(c.hv1.Run("cat /run/mail"), "WARNING history_damaged on hv2", "test from hv1", "test from hv2", "test from hv3")
+	c.expectText(c.hv1.Run("cat /run/mail"), "test from hv1", "test from hv2", "test from hv3")
 }

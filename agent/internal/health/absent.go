@@ -3,6 +3,7 @@ package health
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hosts"
@@ -86,4 +87,18 @@ func (m *Monitor) reconcileUnchecked(reported []string) []string {
 		}
 	}
 	return unchecked[:min(len(unchecked), maxProblems)]
+}
+
+// repeatLastingAbsences lets the reporter's successor notify once of each host that has been unreachable for an hour.
+// The reporter may be compromised, or be of release 0.7.0 and have no target.
+func (m *Monitor) repeatLastingAbsences(reporter planner.HostID, now time.Time) {
+	goesFirst := func(h hosts.Host) bool { return h.ID != reporter && h.ID < m.opts.ID }
+	for _, p := range m.absent.listBegun() {
+		dueAt := p.Since.Add(time.Hour)
+		isDue := p.Code == HostUnreachable && p.ClearSince.IsZero() && dueAt.After(m.latest.Load().At) && !dueAt.After(now)
+		if isDue && !m.isSilenced(p) && !slices.ContainsFunc(m.opts.Hosts.ListLivePeers(), goesFirst) {
+			p.Text += ", and has been for an hour"
+			m.opts.Notify(p.renderForAPI(), false)
+		}
+	}
 }

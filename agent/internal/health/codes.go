@@ -26,6 +26,7 @@ const (
 	HostDegraded        Code = "host_degraded"
 	Contention          Code = "contention"
 	StorageHung         Code = "storage_hung"
+	VMHung              Code = "vm_hung"
 	StorageSlow         Code = "shared_storage_slow"
 	DiskAdvice          Code = "disk_migration_advised"
 	OvercommitTooLow    Code = "memory_overcommit_too_low"
@@ -98,6 +99,8 @@ var kinds = map[Code]kind{
 			"rename its directory journal to journal.damaged, start it, and resume. See 'The journal is damaged' in the troubleshooting guide"},
 	StorageHung: {severity: api.SeverityCritical, endDelay: 1,
 		remedy: "check the storage and its network, for Ceph with `ceph health detail`; do not restart or migrate these VMs: they resume when it answers"},
+	VMHung: {severity: api.SeverityCritical, endDelay: 1,
+		remedy: "check the storage of the VM's disks, its free space, and `journalctl -k` on {host}; once it works, resume the VM if it is paused"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 15, window: 60, mayRecur: true,

@@ -23,6 +23,8 @@ const (
 	eventEnded = "problem-ended"
 	// alarmLifetime is how long an alarm is listed unless it ends or is acknowledged.
 	alarmLifetime = 24 * time.Hour
+	// startupChecks is how long a new agent needs to probe its storage and to measure its VMs.
+	startupChecks = 4
 )
 
 // Options is what a Monitor is made from.
@@ -36,7 +38,7 @@ type Options struct {
 	Journal  journalmap.Journal
 	Logger   *slog.Logger
 	Publish  func(api.Event)
-	// Notify is called with each published beginning and end, before that is saved.
+	// Notify is called with each published beginning and end, before that is saved. isolation.go has the exception.
 	Notify func(p api.HealthProblem, hasEnded bool)
 
 	// FindProblems returns what is wrong with this host now. Only Run calls it.
@@ -45,6 +47,8 @@ type Options struct {
 	FindDamage        func() []Problem
 	DescribeHost      func() HostFacts
 	ListSleepingHosts func() []api.Sleeper
+	// LacksData reports whether the agent cannot read its host or its platform now.
+	LacksData func() bool
 }
 
 // Monitor is safe for concurrent use.
@@ -54,14 +58,17 @@ type Monitor struct {
 	published *journalmap.Map[problemKey, Problem]
 	alarms    *journalmap.Map[problemKey, alarm]
 	silences  *journalmap.Map[silenceKey, api.Silence]
+	// isolation has one problem while this host has notified that it reaches no other.
+	isolation *journalmap.Map[problemKey, Problem]
+	openedAt  time.Time
 	latest    atomic.Pointer[snapshot]
 	probing   work.Semaphore
 
 	// Run owns the rest.
 	local, shared tracker
 	// absent follows this agent's inventory. It publishes no events: the reporter does.
-	absent tracker
-	checks int
+	absent                    tracker
+	checks, lastIsolatedCheck int
 }
 
 // snapshot is the result of a check. It does not change.
@@ -88,11 +95,12 @@ func Open(o Options) (*Monitor, error) {
 	published, errPublished := journalmap.Open[problemKey, Problem](o.Journal, "health/problem/")
 	alarms, errAlarms := journalmap.Open[problemKey, alarm](o.Journal, "health/alarm/")
 	silences, errSilences := journalmap.Open[silenceKey, api.Silence](o.Journal, "health/silence/")
-	if err := errors.Join(errPublished, errAlarms, errSilences); err != nil {
+	isolation, errIsolation := journalmap.Open[problemKey, Problem](o.Journal, "health/isolation/")
+	if err := errors.Join(errPublished, errAlarms, errSilences, errIsolation); err != nil {
 		return nil, fmt.Errorf("read this host's problems: %w", err)
 	}
 	m := &Monitor{opts: o, published: published, alarms: alarms, silences: silences, probing: make(work.Semaphore, 1),
-		local: tracker{}, shared: tracker{}, absent: tracker{}}
+		isolation: isolation, openedAt: time.Now(), local: tracker{}, shared: tracker{}, absent: tracker{}}
 	m.local.adoptProblems(slices.Collect(maps.Values(published.Load())))
 	m.latest.Store(&snapshot{})
 	return m, nil
@@ -111,7 +119,7 @@ func (m *Monitor) checkOnce(ctx context.Context) {
 	m.alarms.Edit(func(all map[problemKey]alarm) {
 		maps.DeleteFunc(all, func(_ problemKey, a alarm) bool { return time.Since(a.Since) > alarmLifetime })
 	})
-	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms())
+	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms(), m.listUnobservable())
 	m.trackFindings(m.local, m.claimProblems(findings))
 	next := &snapshot{At: time.Now().UTC(), Local: m.local.listBegun()}
 	m.published.Edit(func(all map[problemKey]Problem) {
@@ -123,13 +131,14 @@ func (m *Monitor) checkOnce(ctx context.Context) {
 		}
 	})
 	m.saveState()
+	m.checkReconnection()
 	m.checkCluster(ctx, next)
 	next.reconciled = m.reconcileAbsences(next)
 	m.latest.Store(next)
 }
 
 func (m *Monitor) saveState() {
-	if err := errors.Join(m.published.Flush(), m.alarms.Flush()); err != nil {
+	if err := errors.Join(m.published.Flush(), m.alarms.Flush(), m.isolation.Flush()); err != nil {
 		m.opts.Logger.Debug("this host's problems are not saved", "err", err) // the cause is one of them
 	}
 }
@@ -149,7 +158,9 @@ func attributeToHost(problems []Problem, id planner.HostID, name string) []Probl
 
 func (m *Monitor) trackFindings(t tracker, findings []Problem) {
 	ended := t.applyFindings(findings)
-	m.publishChanges(t.takeUnannounced(m.isSilenced), ended)
+	began := t.takeUnannounced(m.isSilenced)
+	m.noteIsolation(began)
+	m.publishChanges(began, ended)
 }
 
 // publishChanges publishes an end exactly if the beginning was published.
@@ -158,12 +169,21 @@ func (m *Monitor) publishChanges(began, ended []Problem) {
 	for _, p := range renderAll(began) {
 		m.opts.Logger.Warn("a problem has begun", "code", p.Code, "problem", p.Summary(), "remedy", p.Remedy)
 		m.opts.Publish(api.Event{Kind: eventBegan, Host: m.opts.Name, Text: string(p.Severity) + ": " + p.Summary(), Detail: p})
-		m.opts.Notify(p, false)
 	}
 	for _, p := range renderAll(ended) {
 		m.opts.Logger.Info("a problem has ended", "code", p.Code, "problem", p.Summary())
 		m.opts.Publish(api.Event{Kind: eventEnded, Host: m.opts.Name, Text: "resolved: " + p.Summary(), Detail: p})
-		m.opts.Notify(p, true)
+	}
+
+	m.notifyOfChanges(began, false)
+	m.notifyOfChanges(ended, true)
+}
+
+func (m *Monitor) notifyOfChanges(problems []Problem, haveEnded bool) {
+	for _, p := range normalizeProblems(problems) {
+		if !p.IsPartOfIsolation {
+			m.opts.Notify(p.renderForAPI(), haveEnded)
+		}
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 type testCluster struct {
 	t             *testing.T
 	hosts         []*testHost
+	notified      []string
 	events        []string
 	sleepingHosts []api.Sleeper
 	network       meshtest.Network
@@ -38,6 +39,7 @@ type testHost struct {
 	name        string
 	journal     historytest.Journal
 	node        *meshtest.Node
+	lacksData   bool
 	isDown      bool
 	clockOffset time.Duration
 	problems    []Problem
@@ -78,7 +80,10 @@ func (h *testHost) restart() {
 		Logger:       slog.New(slog.DiscardHandler),
 		FindProblems: func(context.Context) []Problem { return h.problems }, FindDamage: func() []Problem { return nil },
 		DescribeHost: func() HostFacts { return h.facts }, ListSleepingHosts: func() []api.Sleeper { return c.sleepingHosts },
-		Notify: func(api.HealthProblem, bool) {},
+		LacksData: func() bool { return h.lacksData },
+		Notify: func(p api.HealthProblem, hasEnded bool) {
+			c.notified = append(c.notified, fmt.Sprintf("%s/%s ended=%t", p.Host, p.Subject, hasEnded))
+		},
 		Publish: func(e api.Event) {
 			p := e.Detail.(api.HealthProblem)
 			c.events = append(c.events, strings.TrimSpace(strings.TrimPrefix(e.Kind, "problem-")+" "+p.Code+" "+p.Host))

@@ -34,6 +34,10 @@ const (
 
 // HostFacts is what the reporter compares between hosts.
 type HostFacts struct {
+	// IsIncomplete is true if the agent has just started or cannot read its platform. What it does not report may still exist.
+	IsIncomplete bool `json:"incomplete,omitempty"`
+	// IsFailoverUnknown says the same of UnprotectedVMs and ShortZones.
+	IsFailoverUnknown bool `json:"failover_unknown,omitempty"`
 	// Settings should be the same on all hosts.
 	Settings map[string]string `json:"settings,omitempty"`
 	// RunningVMs has the names, by UUID, of the VMs that run and are not migrating.
@@ -102,7 +106,7 @@ func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request
 		out.StorageLoads = nil
 	}
 	if r.WantsFacts {
-		out.HostFacts = m.opts.DescribeHost()
+		out.HostFacts = m.describeHost()
 	}
 	if r.WantsFacts || out.IsReporter {
 		m.addAbsences(&out)
@@ -115,6 +119,12 @@ func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request
 	}
 	out.Clock = time.Now()
 	return out, nil
+}
+
+func (m *Monitor) describeHost() HostFacts {
+	facts := m.opts.DescribeHost()
+	facts.IsIncomplete = m.lacksData()
+	return facts
 }
 
 // classifyFailure returns nil unless the connection to a member has failed.
@@ -209,12 +219,8 @@ func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
 	next.Shared, next.OfHosts = normalizeProblems(reporter.Shared), normalizeProblems(reporter.OfHosts)
 	next.Unchecked = m.reconcileUnchecked(reporter.Unchecked)
 	next.StorageLoads = reporter.StorageLoads
-	// After a partition, this host ends what only its side has published.
-	for _, p := range next.Shared {
-		delete(m.shared, p.trackingKey())
-	}
-	m.publishChanges(nil, m.shared.listBegun())
-	clear(m.shared)
+	m.publishChanges(nil, m.handOverProblems(next))
+	m.repeatLastingAbsences(reporter.id, next.At)
 }
 
 func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
@@ -226,7 +232,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 	}
 	next.IsReporter = len(answers) > 0
 	m.learnAbsences(answers...)
-	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.opts.DescribeHost()}}
+	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.describeHost()}}
 	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...), sleepingHosts: m.opts.ListSleepingHosts()}
 	next.OfHosts, next.Unchecked = survey.listLocalProblems(), survey.listUnchecked()
 	next.StorageLoads = survey.sumStorageLoads()
@@ -235,7 +241,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 		clear(m.shared)
 		return
 	}
-	m.trackFindings(m.shared, survey.findProblems())
+	m.trackFindings(m.shared, survey.weighEvidence(survey.findProblems(), m.shared))
 	next.Shared = m.shared.listBegun()
 }
 

@@ -18,7 +18,9 @@ const (
 	maxProblems = 64
 	// maxOfOneCode keeps one kind of problem from crowding out the others.
 	maxOfOneCode = 16
-	maxName      = 64 // bytes
+	// maxUnreachable replaces that limit for hosts, of which one incident can affect all.
+	maxUnreachable = 32
+	maxName        = 64 // bytes
 )
 
 // Problem is a problem as hosts store and exchange it.
@@ -33,6 +35,12 @@ type Problem struct {
 	ClearSince time.Time `json:"clear_since,omitzero"`
 	// IsUnannounced is true while a silence holds back the event of its beginning.
 	IsUnannounced bool `json:"unannounced,omitempty"`
+	// IsPartOfIsolation is true while the notification of its reporter's isolation stands for its own.
+	IsPartOfIsolation bool `json:"part_of_isolation,omitempty"`
+	// Witnesses are set for a problem between hosts.
+	Witnesses witnesses `json:"witnesses,omitzero"`
+	// IsUnknown marks a finding that continues the problem if it has begun, because its end could not be observed.
+	IsUnknown bool `json:"-"`
 	// IsResolved marks a finding that ends the problem without the usual delay.
 	IsResolved bool `json:"-"`
 }
@@ -56,10 +64,16 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	if p.Code == FailoverLost && p.Subject == subjectQuorum {
 		kind.remedy = voting.Remedy
 	}
+	if p.Code == HostUnreachable && p.Subject == subjectIsolated {
+		kind.remedy = isolationRemedy
+	}
 	return api.HealthProblem{Code: string(p.Code), Severity: kind.severity, Host: p.Host, HostID: string(p.HostID), Subject: p.Subject,
 		Since: p.Since, ClearSince: p.ClearSince, Text: p.Text,
 		Remedy: strings.NewReplacer("{host}", host, "{id}", id).Replace(kind.remedy), DisablesHost: kind.disablesHost}
 }
+
+// Render returns a problem from another host with printable texts, and with this host's severity and remedy.
+func Render(p Problem) api.HealthProblem { return renderAll([]Problem{p})[0] }
 
 func renderAll(problems []Problem) []api.HealthProblem {
 	out := []api.HealthProblem{}
@@ -78,10 +92,15 @@ func normalizeProblems(problems []Problem) []Problem {
 	counts := map[Code]int{}
 	for _, p := range slices.CompactFunc(sorted, func(a, b Problem) bool { return a.trackingKey() == b.trackingKey() }) {
 		counts[p.Code]++
-		if counts[p.Code] <= maxOfOneCode && len(out) < maxProblems {
+		limit := maxOfOneCode
+		if p.Code == HostUnreachable {
+			limit = maxUnreachable
+		}
+		if counts[p.Code] <= limit && len(out) < maxProblems {
 			out = append(out, Problem{Code: cleanName(p.Code), HostID: cleanName(p.HostID), Host: cleanName(p.Host),
 				Subject: cleanName(p.Subject), Text: hostcall.CleanText(p.Text, hostcall.MaxText),
-				Since: p.Since, ClearSince: p.ClearSince, IsUnannounced: p.IsUnannounced})
+				Since: p.Since, ClearSince: p.ClearSince, IsUnannounced: p.IsUnannounced,
+				IsPartOfIsolation: p.IsPartOfIsolation, Witnesses: p.Witnesses.cleanIDs()})
 		}
 	}
 	return out

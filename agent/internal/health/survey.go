@@ -157,6 +157,8 @@ func (s *clusterSurvey) findLostFailover() []Problem {
 	return []Problem{{Code: FailoverLost, Text: "N+1 is not met: the cluster cannot tolerate the failure of " + listSorted(hosts)}}
 }
 
+const subjectZones = "zones"
+
 // findLostZoneFailover has its own subject, so that a site can silence it and still learn of a shortage for single hosts.
 func (s *clusterSurvey) findLostZoneFailover() []Problem {
 	for _, a := range s.answers {
@@ -166,7 +168,7 @@ func (s *clusterSurvey) findLostZoneFailover() []Problem {
 		}
 		if len(zones) > 0 {
 			text := "N+1 is not met for zones: the cluster cannot tolerate the failure of " + listSorted(zones)
-			return []Problem{{Code: FailoverLost, Subject: "zones", Text: text}}
+			return []Problem{{Code: FailoverLost, Subject: subjectZones, Text: text}}
 		}
 	}
 	return nil

@@ -9,6 +9,9 @@ import (
 // recurrenceChecks is the longest gap, in checks, after which a problem counts as recurring.
 const recurrenceChecks = 120
 
+// maxContinued bounds a tracker whose findings come from a compromised host.
+const maxContinued = 8 * maxProblems
+
 // tracker turns the findings of successive checks into problems that begin and end.
 type tracker map[problemKey]*trackedProblem
 
@@ -28,6 +31,9 @@ func (t tracker) adoptProblems(problems []Problem) {
 		if !t.hasBegun(p.trackingKey()) {
 			t[p.trackingKey()] = &trackedProblem{Problem: p, hasBegun: true}
 		}
+		if !p.IsPartOfIsolation { // its beginning was sent, so its end must be
+			t[p.trackingKey()].IsPartOfIsolation = false
+		}
 	}
 }
 
@@ -40,6 +46,9 @@ func (t tracker) applyFindings(findings []Problem) (ended []Problem) {
 	}
 	var present []Problem
 	for _, p := range findings {
+		if p.IsUnknown {
+			continue
+		}
 		if !p.IsResolved {
 			present = append(present, p)
 		} else if known := t[p.trackingKey()]; known != nil {
@@ -52,6 +61,8 @@ func (t tracker) applyFindings(findings []Problem) (ended []Problem) {
 		}
 		t[p.trackingKey()].noteFinding(p)
 	}
+	t.continueProblems(findings)
+
 	var lasting []Problem
 	for _, known := range t {
 		if known.hasBegun && !known.isDueToEnd() {
@@ -67,6 +78,19 @@ func (t tracker) applyFindings(findings []Problem) (ended []Problem) {
 		}
 	}
 	return ended
+}
+
+// continueProblems keeps a problem from ending because its state is unknown, or because others have displaced it from the list.
+func (t tracker) continueProblems(findings []Problem) {
+	if len(t) > maxContinued {
+		return
+	}
+	for _, p := range findings {
+		known := t[p.trackingKey()]
+		if known != nil && known.hasBegun && known.ClearSince.IsZero() && known.absent <= recurrenceChecks {
+			known.absent = 0
+		}
+	}
 }
 
 func (p *trackedProblem) advanceWindow() {
@@ -85,10 +109,12 @@ func (p *trackedProblem) noteFinding(finding Problem) {
 		p.longestGap = max(p.longestGap, p.absent-1)
 	}
 	p.Host, p.Text = finding.Host, finding.Text
+	p.Witnesses = finding.Witnesses
 	p.absent, p.ClearSince = 0, time.Time{}
 	p.found |= 1
 	if !p.hasBegun && bits.OnesCount64(p.found) > p.Code.findKind().beginDelay {
 		p.hasBegun, p.IsUnannounced = true, true
+		p.IsPartOfIsolation = false
 	}
 }
 

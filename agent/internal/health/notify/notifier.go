@@ -1,16 +1,17 @@
-// Package notify delivers the beginnings and ends of problems to the configured target, in order and with retries.
-// Begin at [Open]. It does not decide what is a problem, or which host reports it.
+// Package notify delivers the beginnings and ends of problems to the configured target. Begin at [Open].
+// It does not decide what is a problem, or which host reports it.
+//
+// A host queues a notice for each change that it reports, and copies its queue to its peers (exchange.go). The hosts
+// then take turns (schedule.go), so any host with a working target sends what is still undelivered, together with
+// all other notices of that code. There is no leader and no lock: hosts that cannot reach each other both send.
 package notify
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -23,15 +24,12 @@ import (
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/health/notify/target"
 	"headroom/agent/internal/support/journalmap"
+	"headroom/planner"
 )
 
 const (
 	maxQueued = 128
 	maxAge    = 24 * time.Hour
-	// sendInterval keeps within the rate limits of chat services.
-	sendInterval  = time.Second
-	minRetryDelay = 10 * time.Second
-	maxRetryDelay = 5 * time.Minute
 )
 
 // Options is what a Notifier is made from.
@@ -43,85 +41,110 @@ type Options struct {
 	Hosts      *hosts.Inventory
 	Journal    journalmap.Journal
 	Logger     *slog.Logger
+	// GatherTime is how long a notice waits for others of its kind.
+	GatherTime time.Duration
+	// ListProblems returns the cluster's present problems.
+	ListProblems func() []api.HealthProblem
 }
-
-// queueKey is a sequence number that sorts as text.
-type queueKey string
 
 // Notifier is safe for concurrent use.
 type Notifier struct {
-	opts  Options
-	queue *journalmap.Map[queueKey, target.Message]
-	// queued and recovered wake the delivery: the first if it is idle, the second before a retry.
-	queued, recovered chan struct{}
-	tests             chan *testRun
-	testLimit         *rate.Limiter
+	opts Options
+	self planner.HostID // set by Run
+	// stored has this host's notices, and the copies of those whose origin has failed.
+	stored *journalmap.Map[queueKey, notice]
+	// queued wakes the delivery if it is idle.
+	queued    chan struct{}
+	tests     chan *testRun
+	testLimit *rate.Limiter
 
-	mu sync.Mutex
+	mu          sync.Mutex // guards all below
+	queue       queue
+	receipts    []receipt // the latest last
+	relayLimits map[planner.HostID]*rate.Limiter
+	livePeers   []planner.HostID
+	exchangedAt time.Time
+	// failedAt is the time of the latest failed attempt. Nothing is sent before resumesAt.
+	failedAt, resumesAt time.Time
 	// failure and dropped describe the time since the last delivery.
-	failure    error
+	failure    failure
 	dropped    int
 	latestTest *testRun
 }
 
 // Open reads the messages that the agent's last run has not delivered.
 func Open(o Options) (*Notifier, error) {
-	queue, err := journalmap.Open[queueKey, target.Message](o.Journal, "health/notification/")
+	stored, err := journalmap.Open[queueKey, notice](o.Journal, "health/notification/")
 	if err != nil {
 		return nil, fmt.Errorf("read the queue of notifications: %w", err)
 	}
-	return &Notifier{opts: o, queue: queue, queued: make(chan struct{}, 1), recovered: make(chan struct{}, 1),
-		tests: make(chan *testRun, 1), testLimit: rate.NewLimiter(rate.Every(testInterval), testBurst)}, nil
+	return &Notifier{opts: o, stored: stored, queue: restoreQueue(stored.Load()), relayLimits: map[planner.HostID]*rate.Limiter{},
+		queued: make(chan struct{}, 1), tests: make(chan *testRun, 1), testLimit: rate.NewLimiter(rate.Every(testInterval), testBurst)}, nil
 }
 
-// Enqueue adds a message about a problem, if the settings ask for one.
-func (n *Notifier) Enqueue(p api.HealthProblem, hasEnded bool) {
+// readThreshold returns the lowest severity that this host sends; "": it has no target.
+func (n *Notifier) readThreshold() api.Severity {
 	settings := n.opts.Settings()
-	least := cmp.Or(api.Severity(settings.NotifySeverity), api.SeverityWarning)
-	// A message about failed deliveries would arrive only once it is no longer true.
-	if settings.NotifyURLFile == "" || p.Severity.Rank() < least.Rank() || p.Code == string(health.NotificationFailed) {
+	if settings.NotifyURLFile == "" {
+		return ""
+	}
+	return cmp.Or(api.Severity(settings.NotifySeverity), api.SeverityWarning)
+}
+
+// Enqueue adds a message about a problem, if the settings ask for one. Without a target, those of the peers decide.
+func (n *Notifier) Enqueue(p api.HealthProblem, hasEnded bool) {
+	if !meetsThreshold(p.Severity, cmp.Or(n.readThreshold(), api.SeverityInfo)) {
 		return
 	}
-	m := target.Message{State: target.Firing, At: time.Now().UTC(), Sender: n.opts.Name,
-		Severity: p.Severity, Code: p.Code, Host: p.Host, Subject: p.Subject, Summary: p.Summary(), Remedy: p.Remedy}
+	state := target.Firing
 	if hasEnded {
-		m.State = target.Resolved
+		state = target.Resolved
 	}
-	n.editQueue(func(all map[queueKey]target.Message) {
-		all[findNextKey(all)] = m
-		if len(all) > maxQueued {
-			n.dropMessage(all, findLeastUrgent(all))
-		}
-	})
+
+	n.mu.Lock()
+	n.queue.addOwn(newNotice(p, state, n.opts.Name))
+	n.countDropped(n.queue.removeExcess())
+	n.mu.Unlock()
+
+	n.saveQueue()
 	wakeDelivery(n.queued)
 }
 
-func findNextKey(all map[queueKey]target.Message) queueKey {
-	var last uint64
-	for key := range all {
-		number, _ := strconv.ParseUint(string(key), 10, 64) // 0 if it is damaged
-		last = max(last, number)
+func newNotice(p api.HealthProblem, state target.State, sender string) notice {
+	m := target.Message{State: state, At: time.Now().UTC(), Sender: sender,
+		Severity: p.Severity, Code: p.Code, Host: p.Host, Subject: p.Subject, Summary: p.Summary(), Remedy: p.Remedy}
+	return notice{Message: m, HostID: planner.HostID(p.HostID)}
+}
+
+// countDropped logs those of the removed entries that this host should have delivered. The caller holds mu.
+func (n *Notifier) countDropped(removed []*entry) {
+	for _, e := range removed {
+		if e.DeliveredBy == "" && !e.isAboutDelivery() && meetsThreshold(e.Severity, n.readThreshold()) {
+			n.opts.Logger.Error("notification dropped", "code", e.Code, "state", e.State, "problem", e.Summary)
+			n.dropped++
+		}
 	}
-	return queueKey(fmt.Sprintf("%020d", last+1))
 }
 
-// findLeastUrgent returns the oldest message of the lowest severity.
-func findLeastUrgent(all map[queueKey]target.Message) queueKey {
-	return slices.MinFunc(slices.Sorted(maps.Keys(all)), func(a, b queueKey) int { return all[a].Severity.Rank() - all[b].Severity.Rank() })
+// isOrphan reports whether an entry came from a peer that is now unreachable. The caller holds mu.
+func (n *Notifier) isOrphan(e *entry) bool {
+	return !e.isOwn() && !slices.Contains(n.livePeers, e.Origin)
 }
 
-func (n *Notifier) dropMessage(all map[queueKey]target.Message, key queueKey) {
-	n.opts.Logger.Error("notification dropped", "code", all[key].Code, "state", all[key].State, "problem", all[key].Summary)
-	delete(all, key)
+// saveQueue tolerates a failure of the journal, which may be what a message is about.
+func (n *Notifier) saveQueue() {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.dropped++
-}
+	n.stored.Edit(func(all map[queueKey]notice) {
+		clear(all)
+		for _, e := range n.queue.entries {
+			if e.isOwn() || n.isOrphan(e) {
+				all[e.key] = e.notice
+			}
+		}
+	})
+	n.mu.Unlock()
 
-// editQueue also works without the journal, whose failure may be what the message is about.
-func (n *Notifier) editQueue(edit func(map[queueKey]target.Message)) {
-	n.queue.Edit(edit)
-	if err := n.queue.Flush(); err != nil {
+	if err := n.stored.Flush(); err != nil {
 		n.opts.Logger.Debug("the queue of notifications is not saved", "err", err)
 	}
 }
@@ -135,6 +158,8 @@ func wakeDelivery(signal chan<- struct{}) {
 
 // Run delivers messages and tests until ctx ends.
 func (n *Notifier) Run(ctx context.Context) error {
+	n.self = n.opts.Hosts.Self().ID
+	hostcall.Handle(n.opts.Mesh, methodExchange, n.answerExchange)
 	hostcall.Handle(n.opts.Mesh, methodTest, n.answerTest)
 	var tests sync.WaitGroup
 	defer tests.Wait()
@@ -149,92 +174,21 @@ func (n *Notifier) Run(ctx context.Context) error {
 	return nil
 }
 
-func (n *Notifier) deliverQueue(ctx context.Context) {
-	var delay time.Duration
-	rejected := rejectedProblems{}
-	for len(n.queue.Load()) > 0 && ctx.Err() == nil {
-		if err := n.deliverNext(ctx, rejected); err != nil {
-			delay = min(max(2*delay, minRetryDelay), maxRetryDelay)
-			n.opts.Logger.Warn("notification not delivered", "err", err, "retry_in", delay)
-		} else {
-			delay = sendInterval
-		}
-		select {
-		case <-time.After(delay):
-		case <-n.recovered:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// problemID is the same for the beginning and the end of a problem.
-type problemID struct{ code, host, subject string }
-
-func identifyProblem(m target.Message) problemID { return problemID{m.Code, m.Host, m.Subject} }
-
-// rejectedProblems have a message that the server has refused. They wait until all others have had their turn.
-type rejectedProblems map[problemID]bool
-
-// chooseNext returns the oldest message of another problem. If there is none, it starts over.
-func (r rejectedProblems) chooseNext(queue map[queueKey]target.Message) queueKey {
-	keys := slices.Sorted(maps.Keys(queue))
-	for _, key := range keys {
-		if !r[identifyProblem(queue[key])] {
-			return key
-		}
-	}
-	clear(r)
-	return keys[0]
-}
-
-func (n *Notifier) deliverNext(ctx context.Context, rejected rejectedProblems) error {
-	queue := n.queue.Load()
-	key := rejected.chooseNext(queue)
-	path := n.opts.Settings().NotifyURLFile
-	if path == "" || time.Since(queue[key].At) > maxAge {
-		n.editQueue(func(all map[queueKey]target.Message) { n.dropMessage(all, key) })
-		return nil
-	}
-	_, err := n.sendMessage(ctx, path, queue[key])
-	if _, isRejected := errors.AsType[*target.RejectedError](err); isRejected {
-		rejected[identifyProblem(queue[key])] = true
-	}
-	if _, isPartial := errors.AsType[*target.PartialError](err); isPartial {
-		n.opts.Logger.Warn("notification not delivered to all recipients", "code", queue[key].Code, "err", err)
-	} else if err != nil {
-		return err
-	}
-	n.editQueue(func(all map[queueKey]target.Message) { delete(all, key) })
-	return nil
-}
-
-// sendMessage reads the URL each time, so that a new token needs no reload.
-func (n *Notifier) sendMessage(ctx context.Context, path string, m target.Message) (service string, _ error) {
-	to, err := n.opts.ReadTarget(path)
-	if err == nil {
-		service = to.Service()
-		err = to.Send(ctx, m)
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.failure = err
-	if err == nil {
-		n.dropped = 0
-	}
-	return service, err
-}
-
-// FindProblems reports an unusable URL, and a failed attempt until a later one succeeds.
+// FindProblems reports an unusable URL, and a failed attempt until a later one succeeds or peers have made up for it.
 func (n *Notifier) FindProblems() []health.Problem {
 	path := n.opts.Settings().NotifyURLFile
 	if path == "" {
 		return nil
 	}
 	_, err := n.opts.ReadTarget(path)
-	queued := len(n.queue.Load())
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err = cmp.Or(err, n.failure); err == nil {
+	queued := n.queue.countUndelivered()
+	if queued > 0 || n.failure.isLasting {
+		err = cmp.Or(err, n.failure.err)
+	}
+	if err == nil {
 		return nil
 	}
 	text := fmt.Sprintf("it cannot send notifications (%d queued, %d dropped): %v", queued, n.dropped, err)

@@ -51,8 +51,9 @@ func (h *testHost) start() {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.Notifier, err = Open(Options{Name: name, Mesh: h.node, Hosts: inventory, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
-		Settings: func() config.Events { return h.settings }, ReadTarget: func(string) (target.Target, error) { return h, nil }})
+	h.Notifier, err = Open(Options{GatherTime: time.Second, Name: name, Mesh: h.node, Hosts: inventory, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
+		ListProblems: func() []api.HealthProblem { return []api.HealthProblem{lastingWarning, lastingCritical} },
+		Settings:     func() config.Events { return h.settings }, ReadTarget: func(string) (target.Target, error) { return h, nil }})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -74,10 +75,16 @@ func (h *testHost) Send(_ context.Context, m target.Message) error {
 	if h.isDown.Load() {
 		return errors.New("refused")
 	}
-	if m.Code == "filtered" && m.State == target.Firing {
+	if strings.Contains(m.Summary, "spam") {
 		return &target.RejectedError{Cause: errors.New("spam")}
 	}
-	h.received <- strings.TrimSpace(string(m.State) + " " + m.Code)
+	text := strings.TrimSpace(string(m.State) + " " + m.Code)
+	if !m.BeganAt.IsZero() {
+		text += " with its beginning"
+	}
+	for range max(1, len(m.ListProblems())) {
+		h.received <- text
+	}
 	if m.Code == "partial" {
 		return &target.PartialError{Reached: 1, Recipients: 2, Cause: errors.New("user unknown")}
 	}
@@ -133,9 +140,9 @@ func TestMessagesOutlastAnOutageAndARestart(t *testing.T) {
 		h.stop()
 		h.start()
 		h.Enqueue(newProblem(api.SeverityWarning), true)
-		h.expect(time.Hour, "2 queued")
+		h.expect(time.Hour, "1 queued")
 		h.isDown.Store(false)
-		h.expect(6*time.Minute, "", "firing warning", "resolved warning")
+		h.expect(6*time.Minute, "", "resolved warning with its beginning")
 		h.stop()
 		h.start()
 		h.expect(time.Hour, "")
@@ -147,8 +154,8 @@ func TestQueueIsLimited(t *testing.T) {
 		h := startHost(t, new(meshtest.Network), "hv1", configured)
 		h.isDown.Store(true)
 		h.Enqueue(newProblem(api.SeverityCritical), false)
-		for range maxQueued {
-			h.Enqueue(newProblem(api.SeverityWarning), false)
+		for i := range maxQueued {
+			h.Enqueue(api.HealthProblem{Code: "warning", Severity: api.SeverityWarning, Subject: fmt.Sprint(i)}, false)
 		}
 		h.expect(time.Minute, "(128 queued, 1 dropped)")
 		h.isDown.Store(false)
@@ -197,11 +204,11 @@ func TestPartialDeliveryIsReportedButNotRepeated(t *testing.T) {
 func TestRejectedMessageDelaysOnlyItsOwnProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := startHost(t, new(meshtest.Network), "hv1", configured)
-		filtered := api.HealthProblem{Code: "filtered", Severity: api.SeverityWarning}
-		h.Enqueue(filtered, false)
-		h.Enqueue(filtered, true)
-		h.expect(time.Hour, "(2 queued, 0 dropped): spam")
+		for _, text := range []string{"spam", "harmless"} {
+			h.Enqueue(api.HealthProblem{Code: "filtered", Severity: api.SeverityWarning, Subject: text, Text: text}, false)
+		}
+		h.expect(time.Hour, "(1 queued, 0 dropped): spam", "firing filtered")
 		h.Enqueue(newProblem(api.SeverityCritical), false)
-		h.expect(maxRetryDelay+time.Minute, "(2 queued, 0 dropped): spam", "firing critical")
+		h.expect(maxRetryDelay+time.Minute, "(1 queued, 0 dropped): spam", "firing critical")
 	})
 }

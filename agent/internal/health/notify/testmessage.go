@@ -112,10 +112,10 @@ func (n *Notifier) runTests(ctx context.Context) {
 func (n *Notifier) sendTest(ctx context.Context) testResult {
 	m := target.Message{State: target.Test, At: time.Now().UTC(), Sender: n.opts.Name, Severity: api.SeverityWarning,
 		Summary: "This is a test. Notifications from this host arrive here."}
-	service, err := n.sendMessage(ctx, n.opts.Settings().NotifyURLFile, m)
+	service, err := n.sendMessage(ctx, m)
+	n.noteFinalResult(err)
 	if err != nil {
 		return testResult{Outcome: api.NotificationFailed, Service: service, Error: err.Error()}
 	}
-	wakeDelivery(n.recovered)
 	return testResult{Outcome: api.NotificationSent, Service: service}
 }

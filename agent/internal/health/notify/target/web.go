@@ -110,8 +110,9 @@ type webhookTarget struct{ address *url.URL }
 // webhookBody has the field text, which Mattermost, Rocket.Chat and others show as Markdown.
 type webhookBody struct {
 	Message
-	Title string `json:"title"`
-	Text  string `json:"text"`
+	Problems []Message `json:"problems,omitempty"`
+	Title    string    `json:"title"`
+	Text     string    `json:"text"`
 }
 
 func (t *webhookTarget) Service() string { return "webhook" }
@@ -120,7 +121,7 @@ func (t *webhookTarget) Send(ctx context.Context, m Message) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	title := m.renderTitle()
-	body, err := json.Marshal(webhookBody{Message: m, Title: title, Text: title + "\n" + m.renderBody(quoteSlack)})
+	body, err := json.Marshal(webhookBody{Message: m, Problems: m.ListProblems(), Title: title, Text: title + "\n" + m.renderBody(quoteSlack)})
 	if err != nil {
 		return fmt.Errorf("encode the message: %w", err)
 	}
