@@ -35,6 +35,7 @@ type figures struct {
 	verdictFigures
 	runwayFigures
 	eventFigures
+	alertFigures
 }
 
 var (
@@ -51,6 +52,7 @@ var (
 	traceDir   = flag.String("traces", "", "`directory` of the unpacked traces, for the runway on recorded demand")
 	rolled     = flag.Int("rolled", 66, "`number` of sites for the part rolling")
 	pools      = flag.Int("pools", 192, "`number` of storage pools for the part pools")
+	alerted    = flag.Int("alerted", defaultAlertIncidents, "`number` of incidents for the part alerts")
 	judged     = flag.Int("judged", 20, "`number` of sites for the part verdicts")
 )
 

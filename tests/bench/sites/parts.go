@@ -23,6 +23,9 @@ var parts = []part{
 	newPart("pools", func(ctx context.Context, r *partRun) (poolFigures, error) {
 		return measurePools(ctx, &r.page, *first, *pools)
 	}),
+	newPart("alerts", func(ctx context.Context, _ *partRun) (alertFigures, error) {
+		return measureAlerts(ctx, *first, *alerted)
+	}),
 	newPart("runway", func(ctx context.Context, r *partRun) (runwayFigures, error) {
 		return measureRunway(ctx, &r.page, *first, *growing, *traceDir)
 	}),

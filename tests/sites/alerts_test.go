@@ -1,0 +1,65 @@
+package sites
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func checkAlerts(t *testing.T, inc AlertIncident) AlertResult {
+	r := PlayAlerts(t, inc)
+	t.Logf("%+v\n%s", inc, strings.Join(r.Messages, "\n\n"))
+	if r.Due == 0 || len(r.Lost)+len(r.FalseAllClears) > 0 {
+		t.Errorf("of %d alerts, %q are lost; false all-clears: %q", r.Due, r.Lost, r.FalseAllClears)
+	}
+	return r
+}
+
+func TestAlertsArriveOnce(t *testing.T) {
+	reporter := []int{0}
+	crash := Outage{Kind: HostCrash, Hosts: []int{2}}
+	onFourHosts := func(outages ...Outage) AlertIncident { return AlertIncident{Hosts: 4, Outages: outages} }
+	for name, c := range map[string]struct {
+		incident AlertIncident
+		most     int
+		want     string
+	}{
+		"reporter dies":          {onFourHosts(Outage{Kind: HostCrash, Hosts: reporter}), 1, "CRITICAL host_unreachable on hv00"},
+		"reporter has no target": {onFourHosts(crash, Outage{Kind: NoTarget, Hosts: reporter}), 2, "settings_differ"},
+		"reporter is blocked": {onFourHosts(Outage{Kind: HostCrash, Hosts: []int{2}, Until: 6}, Outage{Kind: TargetBlocked, Hosts: reporter}),
+			3, "WARNING notification_failed on hv00"},
+		"reporter dies with a queue": {onFourHosts(crash, Outage{Kind: TargetDown, Until: 4}, Outage{Kind: HostCrash, Hosts: reporter, From: 4}),
+			3, "Reported by hv00"},
+		"host without N+1 dies":   {AlertIncident{Hosts: 3, LargeHosts: []int{2}, Outages: []Outage{crash}}, 1, "hv02"},
+		"libvirt fails on all":    {onFourHosts(Outage{Kind: LibvirtDown, Until: 5}), 2, "WARNING host_degraded (4 problems)"},
+		"switch":                  {SwitchIncident, 2, "RESOLVED host_unreachable (8 problems)"},
+		"one host loses its link": {LostLinkIncident, 3, "hv04: it reaches no other host"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := checkAlerts(t, c.incident)
+			if len(r.Messages) > c.most || len(r.MissingEnds) > 0 || !strings.Contains(fmt.Sprint(r.Messages), c.want) {
+				t.Errorf("%d messages, want at most %d with %q; missing ends: %q", len(r.Messages), c.most, c.want, r.MissingEnds)
+			}
+		})
+	}
+}
+
+func TestAlertSeeds(t *testing.T) {
+	seeds := []uint64{2, 3, 4, 13}
+	if *seed != 0 {
+		seeds = []uint64{*seed}
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkAlerts(t, DrawAlertIncident(seed)) })
+	}
+}
+
+func TestAlertJudgeFindsLossAndFalseAllClear(t *testing.T) {
+	began := time.Now()
+	early := alert{State: "resolved", Code: codeUnreachable, Host: "hv04", Sender: "hv00", At: began.Add(3 * time.Minute)}
+	r := SwitchIncident.judgeMessages([]message{{Problems: []alert{early}}}, began)
+	if len(r.Lost) != 6 || len(r.FalseAllClears) != 1 {
+		t.Errorf("%+v", r)
+	}
+}
