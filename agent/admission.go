@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety/accepted"
 	"headroom/agent/internal/thishost/admission"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -26,6 +27,11 @@ func (a *Agent) readBootID() string {
 
 func (a *Agent) openGate() (err error) {
 	a.gate, err = admission.Open(a.opts.Journal, a.readBootID())
+	return err
+}
+
+func (a *Agent) openAccepted() (err error) {
+	a.accepted, err = accepted.Open(a.opts.Journal, a.opts.Name)
 	return err
 }
 

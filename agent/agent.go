@@ -37,6 +37,7 @@ import (
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/safety"
+	"headroom/agent/internal/safety/accepted"
 	"headroom/agent/internal/sharedstorage"
 	"headroom/agent/internal/storagespace"
 	"headroom/agent/internal/support/journalmap"
@@ -122,6 +123,7 @@ type Agent struct {
 	advisor        *advisor.Advisor
 	power          *power.Service
 	shutdown       *shutdown.Judge
+	accepted       *accepted.Findings
 	gate           *admission.Gate
 	health         *health.Monitor
 	notifier       *notify.Notifier
@@ -199,7 +201,7 @@ func New(o Options) (*Agent, error) {
 	a.commands, errCommands = orders.Open(o.Journal)
 	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Name: o.Name, Zone: o.Config.Mesh.Zone, Mesh: o.Mesh, Journal: o.Journal,
 		WasRevoked: a.wasRevoked, OwnAdmission: a.findAdmission, SharesProcess: o.sharesProcess})
-	if err := errors.Join(errDecisions, errMigrations, errCommands, errHosts, a.openMode(), a.openGate(), a.openHealth()); err != nil {
+	if err := errors.Join(errDecisions, errMigrations, errCommands, errHosts, a.openMode(), a.openGate(), a.openAccepted(), a.openHealth()); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -397,7 +399,7 @@ func (a *Agent) clusterOptions() peers.Options {
 
 func (a *Agent) driverOptions() driver.Agent {
 	return driver.Agent{
-		ID: a.opts.ID, Config: a.config, Policy: a.policy, Logger: a.log,
+		ID: a.opts.ID, Config: a.config, Policy: a.policy, Logger: a.log, Accepted: a.accepted,
 		Journal: a.opts.Journal, Cluster: a.cluster, Hosts: a.hosts, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
 		Notify: a.handleMigrationUpdate, NoteProgress: a.noteProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
@@ -416,7 +418,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.commands, Decisions: a.decisions, Migrations: a.migrations,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
 		BootID: a.readBootID(), Shutdown: a.shutdown, TestNotifications: a.notifier.TestAllHosts,
-		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, ListStorage: a.describeStorage,
+		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, Accepted: a.accepted, ListStorage: a.describeStorage,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.historyQueries,
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged,
 		Rooms: &capacityapi.Service{Hosts: a.hosts, Keeper: a.reservations, Failover: a.failover, Placer: a.placer, Drainer: a.drainer, Returner: a.returner},

@@ -24,3 +24,17 @@ func plannerNodes(nodes []platform.Node, freeIsolated []int) (out []planner.NUMA
 	}
 	return out
 }
+
+// listNodes returns the host's NUMA nodes. A manager reports none, so one node stands for the CPUs to which its
+// guests can be pinned.
+func (l *loop) listNodes() []platform.Node {
+	if !l.a.isManaged {
+		return l.inventory.info.Nodes
+	}
+
+	node := platform.Node{MemoryMiB: l.inventory.host.Memory.TotalMiB}
+	for cpu := range l.inventory.host.CPU.Online {
+		node.CPUs = append(node.CPUs, cpu)
+	}
+	return []platform.Node{node}
+}

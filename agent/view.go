@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/host"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/resource"
 	"headroom/agent/internal/thishost/view"
@@ -147,29 +146,14 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	}
 	h.Networks = appendUnique(h.Networks, info.Networks...)
 	h.Pools = appendUnique(h.Pools, info.Pools...)
-	h.NUMANodes = plannerNodes(info.Nodes, l.vms.FreeIsolatedCPUs())
+	h.NUMANodes = plannerNodes(l.listNodes(), l.vms.FreeIsolatedCPUs())
+	h.Capacity.Memory += sumAllocatedHugePages(&l.inventory.host.Memory, list)
 	h.HugePages = hugePagesForVMs(l.inventory.host.Memory.HugePages, h.VMs)
 	l.addResources(&h, list)
 	l.young.addToVMs(time.Now(), h.VMs)
 	l.addStorage(&h, list)
 	slices.SortFunc(h.VMs, func(a, b planner.VM) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return h
-}
-
-// hugePagesForVMs returns the huge pages that VMs can use: those that are free, and those of
-// the VMs that run here. Other programs may use some.
-func hugePagesForVMs(pages []host.HugePages, list []planner.VM) []planner.HugePages {
-	var out []planner.HugePages
-	for _, p := range pages {
-		memory := planner.MiB(p.FreeMiB)
-		for i := range list {
-			if list[i].HugePageKiB == p.SizeKiB {
-				memory += list[i].Memory
-			}
-		}
-		out = append(out, planner.HugePages{SizeKiB: p.SizeKiB, Memory: min(memory, planner.MiB(p.TotalMiB))})
-	}
-	return out
 }
 
 // missingData lists the data of this host that planning needs and that is missing. What
@@ -270,6 +254,9 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	}
 	if dom.IsPrelaunch {
 		shrinkToProcess(&p)
+	}
+	if dom.AllocatesHugePages { // it needs ordinary memory
+		p.HugePageKiB = 0
 	}
 	if !math.IsNaN(v.DirtyRate) {
 		p.DirtyRate, p.HasDirtyRate = planner.BytesPerSecond(v.DirtyRate), true

@@ -22,6 +22,8 @@ type Offer struct {
 	TakesFiles bool `json:"takes_files,omitempty"`
 	// TakesResize means the same for a VM that is larger from its next start on.
 	TakesResize bool `json:"takes_resize,omitempty"`
+	// ChecksFindings means that the agent refuses the findings that its operator has not accepted.
+	ChecksFindings bool `json:"checks_findings,omitempty"`
 	// ChecksAccess means that the agent checks network disks. Unchecked says what it could not check of the VM's
 	// storage and networks.
 	ChecksAccess bool     `json:"checks_access,omitempty"`

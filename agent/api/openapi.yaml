@@ -18,6 +18,63 @@ info:
 servers:
   - url: http://headroom
 paths:
+  /v1/acceptances:
+    get:
+      operationId: acceptances
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/AcceptanceList'
+          description: OK
+      summary: The findings of guests that are accepted on this host
+      x-access: readers
+    post:
+      operationId: acceptFinding
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/AcceptRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Acceptance'
+          description: OK
+        "400":
+          $ref: '#/components/responses/Error'
+        "409":
+          $ref: '#/components/responses/Error'
+      summary: Let one guest migrate to this host despite one finding
+      x-access: operators
+  /v1/acceptances/delete:
+    post:
+      operationId: removeAcceptance
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/AcceptRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Acceptance'
+          description: OK
+        "400":
+          $ref: '#/components/responses/Error'
+        "404":
+          $ref: '#/components/responses/Error'
+        "409":
+          $ref: '#/components/responses/Error'
+      summary: Remove the acceptance of a finding from this host
+      x-access: operators
   /v1/audit:
     get:
       operationId: audit
@@ -1719,6 +1776,57 @@ components:
             $ref: '#/components/schemas/Problem'
       description: What was wrong, and what to do
   schemas:
+    AcceptRequest:
+      additionalProperties: false
+      description: AcceptRequest names a guest and a finding as a refusal has printed them.
+      properties:
+        guest:
+          type: string
+        finding:
+          type: string
+        reason:
+          type: string
+      required:
+      - guest
+      - finding
+      type: object
+    Acceptance:
+      description: Acceptance lets one guest migrate to a host despite one finding, such as a raw QEMU argument.
+      properties:
+        host:
+          type: string
+        guest:
+          description: its name when the finding was accepted
+          type: string
+        finding:
+          description: finding is an ID that covers the guest's identity and the finding's content. A change of either gives another ID.
+          type: string
+        description:
+          description: description is absent if the host has not checked the guest yet.
+          type: string
+        reason:
+          type: string
+        at:
+          format: date-time
+          type: string
+      required:
+      - host
+      - guest
+      - finding
+      - at
+      type: object
+    AcceptanceList:
+      properties:
+        items:
+          items:
+            $ref: '#/components/schemas/Acceptance'
+          type: array
+        next:
+          description: next is the cursor for the request that continues the list; absent at its end. A page may have fewer items than the limit, even none.
+          type: string
+      required:
+      - items
+      type: object
     Advice:
       description: Advice sums up the decisions that recommended migrating one VM for one purpose.
       properties:
@@ -1991,6 +2099,9 @@ components:
           type: string
         note:
           description: why it does not hold
+          type: string
+        origin:
+          description: origin is where a manager has the rule, such as in which tag.
           type: string
       required:
       - vm
@@ -6749,6 +6860,11 @@ components:
         alias:
           description: alias is the configured name, if other guests on the host have it too.
           type: string
+        origins:
+          additionalProperties:
+            type: string
+          description: origins says where a manager has each rule, by the rule in words.
+          type: object
       required:
       - vm
       - name

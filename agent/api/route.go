@@ -49,7 +49,8 @@ func listRoutes() []route {
 	return slices.Concat(
 		statusRoutes, vmRoutes, clusterRoutes, overviewRoutes, reportRoutes, historyRoutes, auditRoutes, decisionRoutes, planRoutes,
 		commandRoutes, maintenanceRoutes, healthRoutes, silenceRoutes, modeRoutes, rollingRoutes, cordonRoutes, capacityRoutes,
-		powerRoutes, migrationRoutes, cancelRoutes, deletionRoutes, ruleRoutes, imageRoutes, eventRoutes, notificationRoutes, serverRoutes,
+		powerRoutes, migrationRoutes, cancelRoutes, deletionRoutes, ruleRoutes, imageRoutes, eventRoutes, notificationRoutes,
+		acceptanceRoutes, serverRoutes,
 	)
 }
 

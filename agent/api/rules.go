@@ -48,6 +48,8 @@ type VMRules struct {
 	Problem string `json:"problem,omitempty"` // what is not understood; such a VM does not move
 	// Alias is the configured name, if other guests on the host have it too.
 	Alias string `json:"alias,omitempty"`
+	// Origins says where a manager has each rule, by the rule in words.
+	Origins map[string]string `json:"origins,omitempty"`
 }
 
 // The states of a CheckedRule.
@@ -66,6 +68,8 @@ type CheckedRule struct {
 	Rule   *Rule  `json:"rule"`           // null if it is not understood
 	State  string `json:"state"`          // holds, broken, unmatched or not-understood
 	Note   string `json:"note,omitempty"` // why it does not hold
+	// Origin is where a manager has the rule, such as in which tag.
+	Origin string `json:"origin,omitempty"`
 }
 
 // Warning says what is wrong with the rule. It is "" if the rule holds, or is a preference that

@@ -4,14 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/storage"
@@ -30,6 +25,11 @@ type Arrival struct {
 	SharedPaths []string
 	// Claims are those that CompareHardware has accepted for the VM.
 	Claims []Claim
+	// CheckFinding judges the findings of each definition; nil: none is accepted.
+	CheckFinding platform.FindingCheck `json:"-"`
+
+	// isStored is set for a definition with which the VM does not run now.
+	isStored bool
 }
 
 // CopiedDisks returns the disks that are copied to this host.
@@ -46,8 +46,8 @@ func (a *Arrival) CheckDescription(text string) error {
 		return err
 	}
 	for _, found := range all {
-		if why := findBlocker(&found, true); why != "" {
-			return errors.New(why)
+		if err := a.checkFindings(&found); err != nil {
+			return err
 		}
 		d, err := parseDomain(found.Text)
 		if err != nil {
@@ -65,13 +65,21 @@ func (a *Arrival) CheckDescription(text string) error {
 	return nil
 }
 
-// findBlocker returns why a definition keeps its VM at its host, or "".
-func findBlocker(found *definition.Findings, throughTunnel bool) string {
-	if found.Blocker == "" && found.NeedsTrust != "" && throughTunnel {
-		return found.NeedsTrust + ", and other hosts do not accept that: " +
-			"remove it (virsh edit) and restart the VM, or set libvirt.migrate_uri"
+// checkFindings judges the definition that libvirt would get, whatever the source has claimed before.
+func (a *Arrival) checkFindings(found *definition.Findings) error {
+	if found.Blocker != "" {
+		return errors.New(found.Blocker)
 	}
-	return found.Blocker
+	if found.LiveBlocker != "" && !a.isStored {
+		return errors.New(found.LiveBlocker)
+	}
+
+	for _, doubt := range found.Doubts {
+		if err := requireAccepted(doubt.Finding, a.CheckFinding); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkClaim returns an error unless the VM may have what its definition names.
@@ -94,43 +102,10 @@ func (a *Arrival) checkClaim(c Claim) error {
 			return fmt.Errorf("its log %q could be that of another VM, and was not checked for its lease", c.Value)
 		}
 	}
-	return checkPermitted(c, a.SharedPaths)
-}
-
-// checkPermitted returns an error if a claim is for a file that a VM of another host may not use,
-// whether it exists or not.
-func checkPermitted(c Claim, sharedPaths []string) error {
-	isPlain := path.IsAbs(c.Value) && path.Clean(c.Value) == c.Value
-	switch kindOf(c) {
-	case definition.Emulator:
-		if !isPlain || !isEmulator(c.Value) {
-			return fmt.Errorf("its emulator %q is not a QEMU that root has installed there: install the same package", c.Value)
-		}
-	case definition.Firmware, definition.Input, definition.Output:
-		isPackaged := kindOf(c) == definition.Firmware && storage.IsWithin(c.Value, "/usr/share")
-		if !isPlain || !isPackaged && !storage.IsWithin(c.Value, sharedPaths...) {
-			return fmt.Errorf("it uses the file %q (%s): if every host has it and any VM may use it, "+
-				"add its directory to libvirt.shared_paths on all hosts and restart their agents", c.Value, c.Place)
-		}
+	if isOwnSocket(c, a.SharedPaths) && !hasClaim(a.Claims, c) {
+		return fmt.Errorf("its socket %q could be that of another VM, and was not checked for its lease", c.Value)
 	}
-	return nil
-}
-
-// isEmulator reports whether a path is that of a QEMU which only root can have installed
-// on this host.
-func isEmulator(file string) bool {
-	real, err := filepath.EvalSymlinks(file)
-	if err != nil || !strings.Contains(filepath.Base(real), "qemu") {
-		return false
-	}
-	info, err := os.Stat(real)
-	if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o022 != 0 {
-		return false
-	}
-	var fs unix.Statfs_t
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	// The type of fs.Type differs between architectures.
-	return ok && owner.Uid == 0 && unix.Statfs(real, &fs) == nil && !storage.SharedFileSystems[int64(fs.Type)]
+	return checkPermitted(c, a.SharedPaths, a.CheckFinding)
 }
 
 // checkDomain compares a definition with what the VM may have. The error lacks its subject.
@@ -203,6 +178,7 @@ func (a *Arrival) permitsDisk(disk *Disk) bool {
 func (a *Arrival) withAnySize() *Arrival {
 	out := *a
 	out.MemoryMiB, out.VCPUs = math.Inf(1), math.MaxInt
+	out.isStored = true
 	return &out
 }
 

@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,8 @@ import (
 
 // Kinds of claims that follow from the VM's host. The others are those of its definition.
 const (
-	claimTunnel      definition.Kind = "tunnel"                // the VM comes through the tunnel
-	claimOtherHost   definition.Kind = "other-host"            // UUID of its host
+	claimTunnel      definition.Kind = safety.KindTunnel       // the VM comes through the tunnel
+	claimOtherHost   definition.Kind = safety.KindOtherHost    // UUID of its host
 	claimProcessor   definition.Kind = platform.ClaimProcessor // HostInfo.Processor
 	claimLink        definition.Kind = safety.KindNetwork      // one of Domain.Networks; see networks.go
 	claimOpenImage   definition.Kind = platform.ClaimOpenImage // path of a disk; see vouched.go
@@ -64,7 +65,7 @@ func (d *Libvirt) addHostClaims(ctx context.Context, dom *Domain) {
 	if !d.o.Direct {
 		addClaim(&dom.Hardware, claimTunnel, "", "")
 		if err := d.checkTunnelAllowed(); err != nil {
-			dom.Block(err.Error())
+			dom.BlockMigration(err.Error())
 		}
 	}
 	info, err := d.HostInfo(ctx)
@@ -88,11 +89,18 @@ func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []st
 		}
 		var err error
 		if throughTunnel {
-			err = checkPermitted(c, d.o.SharedPaths)
+			err = checkPermitted(c, d.o.SharedPaths, h.CheckFinding)
 		}
 		isCompared := slices.ContainsFunc(h.Files, func(f File) bool { return f.Path == c.Value })
 		switch {
+		case err != nil && kindOf(c) == definition.Emulator: // accepting one that is missing would not help
+			err = cmp.Or(d.checkPresent(ctx, c, h.VM), err)
 		case err != nil:
+		case isOwnSocket(c, d.o.SharedPaths):
+			err = d.checkUnclaimed(ctx, c, h.VM)
+			if err == nil && !c.Saved {
+				err = d.checkPresent(ctx, c, h.VM)
+			}
 		case kindOf(c) == definition.Variables || kindOf(c) == definition.Log: // whatever else the other host says: the tunnel relies on this
 			err = d.checkUnclaimed(ctx, c, h.VM)
 		case !c.Saved && !isCompared:
@@ -219,7 +227,7 @@ func checkAddress(address string) error {
 			"let it listen on 127.0.0.1 or 0.0.0.0 (virsh edit), and restart the VM", at.Addr())
 	case errors.Is(err, unix.EADDRINUSE):
 		return fmt.Errorf("its console needs port %d, which is in use here: "+
-			"give it autoport='yes' (virsh edit), and restart the VM", at.Port())
+			"give it another port, or for graphics autoport='yes' (virsh edit), and restart the VM", at.Port())
 	}
 	return nil // QEMU may have rights that the agent lacks
 }

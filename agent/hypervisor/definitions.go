@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/netdisk"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 )
 
@@ -24,9 +25,12 @@ import (
 // definitions is what the definitions of a VM mean for its migration.
 type definitions struct {
 	blocker string
-	claims  []Claim
-	saved   *Domain // nil if none is sent
-	states  []savedState
+	// liveBlocker applies while the VM runs.
+	liveBlocker string
+	cpu         cpuRequest
+	claims      []Claim
+	saved       *Domain // nil if none is sent
+	states      []savedState
 
 	networkDisks []netdisk.Disk
 }
@@ -40,12 +44,17 @@ func inspectDefinitions(live, saved string, throughTunnel bool) (out definitions
 		}
 		for _, found := range all {
 			isSaved := i > 0
-			why := findBlocker(&found, throughTunnel)
+			why := found.Blocker
 			if why != "" && isSaved {
 				why = "by its saved definition (virsh dumpxml --inactive), " + why
 			}
 			out.blocker = cmp.Or(out.blocker, why)
+			if !isSaved {
+				out.liveBlocker = found.LiveBlocker
+			}
+
 			out.addClaims(found.Claims, isSaved)
+			out.addFindings(&found, throughTunnel)
 		}
 	}
 	if saved != "" && throughTunnel {
@@ -63,6 +72,31 @@ func (all *definitions) applyTo(dom *Domain) {
 	dom.Hardware.Claims = append(dom.Hardware.Claims, all.claims...)
 	if all.blocker != "" {
 		dom.Block(all.blocker)
+	}
+	all.cpu.applyTo(dom)
+
+	usesHost := slices.ContainsFunc(all.claims, func(c Claim) bool {
+		return c.Kind == safety.KindFinding && c.Place != string(safety.Privilege)
+	})
+	switch {
+	case all.liveBlocker == "" || dom.State == ShutOff:
+	case usesHost:
+		dom.Block(all.liveBlocker)
+	default:
+		dom.BlockMigration(all.liveBlocker)
+	}
+}
+
+func (all *definitions) addFindings(found *definition.Findings, throughTunnel bool) {
+	for _, doubt := range found.Doubts {
+		if (throughTunnel || !doubt.IsAboutTrust) && !hasClaim(all.claims, doubt.Finding) {
+			all.claims = append(all.claims, doubt.Finding)
+		}
+	}
+
+	current := Claim{Kind: safety.KindCurrentChecks}
+	if throughTunnel && found.NeedsCurrentTunnel && !hasClaim(all.claims, current) {
+		all.claims = append(all.claims, current)
 	}
 }
 
@@ -87,7 +121,7 @@ func (all *definitions) compareSaved(dom *Domain) {
 		state := &all.states[i]
 		for j := range state.domains {
 			if err := lease.withAnySize().checkDomain(&state.domains[j]); err != nil {
-				dom.Block(state.explain("it " + err.Error()))
+				dom.BlockMigration(state.explain("it " + err.Error()))
 			}
 		}
 	}
@@ -144,6 +178,7 @@ func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (
 		return known.definitions, nil
 	}
 	entry.tuning = parseTuning(live)
+	expanded := live
 	if saved != "" {
 		// This form lacks what the host has added, such as the address in its vnc_listen.
 		if live, err = x.GetXMLDesc(libvirt.DOMAIN_XML_MIGRATABLE); err != nil {
@@ -156,6 +191,7 @@ func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (
 	if entry.definitions, err = inspectDefinitions(live, saved, !d.o.Direct); err != nil {
 		entry.blocker = err.Error()
 	}
+	entry.cpu = readCPURequest(expanded, live, saved)
 	entry.networkDisks = listNetworkDisks(live, saved)
 	if err := d.inspectSnapshots(x, dom.Name, &entry.definitions); err != nil {
 		return definitions{}, err

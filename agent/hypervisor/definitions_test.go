@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 )
 
@@ -32,7 +33,10 @@ func judgeBoth(live, saved string) (Domain, error) {
 // checkOffer returns what a destination that has everything says of the VM's claims.
 func checkOffer(d *Domain, sharedPaths []string) (err error) {
 	for _, c := range d.Hardware.Claims {
-		err = errors.Join(err, checkPermitted(c, sharedPaths))
+		err = errors.Join(err, checkPermitted(c, sharedPaths, nil))
+		if c.Kind == safety.KindFinding {
+			err = errors.Join(err, requireAccepted(c, nil))
+		}
 	}
 	return err
 }
@@ -79,6 +83,9 @@ func TestMovableDefinitions(t *testing.T) {
 		{devices: "<graphics type='spice'><listen type='address' address='192.0.2.1'/></graphics>"}:       "address 192.0.2.1:0",
 		{devices: "<graphics type='vnc'><listen type='network' network='admin'/></graphics>"}:             "network admin",
 		{devices: "<smartcard mode='passthrough' type='spicevmc'/>"}:                                      "",
+		{devices: "<serial type='tcp'><source mode='bind' host='::1' service='7001'/></serial>"}:          "address [::1]:7001, current-checks ",
+		{top: "<qemu:capabilities><qemu:add capability='incremental-backup'/></qemu:capabilities>"}:       "current-checks ",
+		formatArguments("-fw_cfg", "name=opt/com.coreos/config,file=/srv/shared/a.ign"):                   "input /srv/shared/a.ign, current-checks ",
 		{devices: "<vsock><cid auto='no' address='7'/></vsock>"}:                                          "context-id 7",
 		{devices: "<interface type='bridge'><source bridge='br0'/><filterref filter='web'/></interface>"}: "filter web",
 
@@ -105,8 +112,6 @@ func TestMovableDefinitions(t *testing.T) {
 // has them, and by the tunnel.
 func TestUnmovableDefinitions(t *testing.T) {
 	for parts, want := range map[vmParts]string{
-		{top: "<cpu><feature policy='require' name='invtsc'/></cpu>"}:             "invtsc",
-		{top: "<cpu mode='host-passthrough' migratable='off'/>"}:                  "invtsc",
 		{top: "<qemu:commandline><qemu:arg value='-fw_cfg'/></qemu:commandline>"}: "<qemu:commandline>",
 		{top: "<seclabel type='none' model='apparmor'/>"}:                         "security label",
 		{top: "<features><teleport/></features>"}:                                 "<features/teleport>, which headroom does not know",
@@ -115,16 +120,14 @@ func TestUnmovableDefinitions(t *testing.T) {
 		{os: "<kernel>/usr/share/vmlinuz</kernel>"}:                               "libvirt.shared_paths",
 		{os: "<loader readonly='no'>/usr/share/OVMF.fd</loader>"}:                 "libvirt.shared_paths",
 
-		{devices: "<disk type='file'><source file='/srv/shared/a.raw'/><target dev='vda'/><transient/></disk>"}: "transient disk",
-		{devices: "<video><model type='virtio'><acceleration accel3d='yes'/></model></video>"}:                  "3D graphics",
-		{devices: "<graphics type='spice'><gl enable='yes'/></graphics>"}:                                       "3D graphics",
-		{devices: "<tpm><backend type='passthrough'><device path='/dev/tpm0'/></backend></tpm>"}:                "TPM",
-		{devices: "<input type='evdev'><source dev='/dev/input/event1'/></input>"}:                              "input device",
-		{devices: "<interface type='bridge'><source network='lan' bridge='br-admin'/></interface>"}:             "both a network and a device",
-		{devices: "<smartcard mode='host'/>"}:                                                                   "smart card",
-		{devices: "<serial type='null' qemu:type='tcp'/>"}:                                                      "name space",
-		{devices: "<serial type='tcp'><source mode='bind' host='::' service='1'/></serial>"}:                    "libvirt.migrate_uri",
-		formatRBDDisk("<config file='/etc/ceph/ceph.conf'/>"):                                                   "libvirt.shared_paths",
+		{devices: "<graphics type='spice'><gl enable='yes'/></graphics>"}:                           "3D graphics",
+		{devices: "<tpm><backend type='passthrough'><device path='/dev/tpm0'/></backend></tpm>"}:    "TPM",
+		{devices: "<input type='evdev'><source dev='/dev/input/event1'/></input>"}:                  "input device",
+		{devices: "<interface type='bridge'><source network='lan' bridge='br-admin'/></interface>"}: "both a network and a device",
+		{devices: "<smartcard mode='host'/>"}:                                                       "smart card",
+		{devices: "<serial type='null' qemu:type='tcp'/>"}:                                          "name space",
+		{devices: "<serial type='tcp'><source mode='bind' host='::' service='1'/></serial>"}:        "port of its host",
+		formatRBDDisk("<config file='/etc/ceph/ceph.conf'/>"):                                       "libvirt.shared_paths",
 	} {
 		for _, live := range []vmParts{parts, {}} {
 			d, err := judgeBoth(live.String(), parts.String())
@@ -142,8 +145,8 @@ func TestUnmovableDefinitions(t *testing.T) {
 // TestTrustNeedsOnlyTheTunnel: hosts that connect their libvirtd move what the tunnel refuses.
 func TestTrustNeedsOnlyTheTunnel(t *testing.T) {
 	text := vmParts{top: "<seclabel type='none'/><qemu:commandline/>", devices: "<serial type='tcp'/>"}.String()
-	if all, err := inspectDefinitions(text, text, false); err != nil || all.blocker != "" {
-		t.Errorf("%q, %v", all.blocker, err)
+	if all, err := inspectDefinitions(text, text, false); err != nil || all.blocker != "" || len(all.claims) > 0 {
+		t.Errorf("%+v, %v", all, err)
 	}
 }
 

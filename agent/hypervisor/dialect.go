@@ -166,7 +166,7 @@ func adjustXen(dom *Domain, facts Facts) {
 		return
 	}
 	if ok, err := facts.LogsPVMemory(); err != nil || !ok {
-		dom.Block("it is paravirtualised (PV), and this Xen cannot note what such a VM writes while it is copied: " +
+		dom.BlockMigration("it is paravirtualised (PV), and this Xen cannot note what such a VM writes while it is copied: " +
 			"start it as PVH, or use a Xen with shadow paging")
 	}
 }

@@ -207,6 +207,9 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 			dom.CPUModel, dom.Hardware.CPU = info.CPUModel, info.CPU
 		}
 	}
+	if dom.Migratable && (dom.State.Live() || isOffline) || dom.CanFailOver {
+		d.calibrateCPU(ctx, p, &dom)
+	}
 	return dom, true, nil
 }
 

@@ -140,13 +140,11 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 	if h.CPU == "" {
 		return out
 	}
-	_, err := callLibvirt(ctx, d, d.domainPool, "compare CPUs", func(c *libvirt.Connect) (libvirt.CPUCompareResult, error) {
-		return c.CompareHypervisorCPU("", h.Arch, machine, h.Type, h.CPU, libvirt.CONNECT_COMPARE_CPU_FAIL_INCOMPATIBLE)
-	})
+	err := d.compareCPU(ctx, d.domainPool, newCPUQuestion(machine, &h))
 	var e libvirt.Error
 	switch {
 	case err == nil:
-	case calls.HasCode(err, libvirt.ERR_NO_SUPPORT, libvirt.ERR_OPERATION_UNSUPPORTED, libvirt.ERR_CONFIG_UNSUPPORTED): // Xen, and old versions of QEMU
+	case isComparisonUnsupported(err):
 	case calls.HasCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && errors.As(err, &e):
 		out = append(out, safety.NewFeatureError(e.Message).Error())
 	default:

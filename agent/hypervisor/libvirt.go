@@ -79,6 +79,7 @@ type Libvirt struct {
 	finder                            storage.Finder
 	locator                           blockdev.Locator
 	definitions                       definitionCache
+	cpus                              cpuCache
 	networkDisks                      *netdisk.Checker
 	cephMonitors                      ceph.KnownMonitors
 	reaches                           reachCache

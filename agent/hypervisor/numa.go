@@ -1,42 +1,12 @@
 package hypervisor
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/internal/support/cpuset"
 )
-
-// maxIndex is the highest number of a CPU or NUMA node that is accepted.
-const maxIndex = 8191
-
-// parseSet parses a list of CPUs or NUMA nodes such as "0-3,^2,8". The result is sorted.
-func parseSet(text string) ([]int, error) {
-	var out []int
-	for _, part := range strings.Split(strings.TrimSpace(text), ",") {
-		body, without := strings.CutPrefix(strings.TrimSpace(part), "^")
-		from, to, isRange := strings.Cut(body, "-")
-		if !isRange {
-			to = from
-		}
-		first, err1 := strconv.ParseUint(from, 10, 32)
-		last, err2 := strconv.ParseUint(to, 10, 32)
-		if err1 != nil || err2 != nil || first > last || last > maxIndex {
-			return nil, fmt.Errorf("%q is not a list of numbers up to %d", text, maxIndex)
-		}
-		if without {
-			out = slices.DeleteFunc(out, func(i int) bool { return uint64(i) >= first && uint64(i) <= last })
-			continue
-		}
-		for i := first; i <= last; i++ {
-			out = append(out, int(i))
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out), nil
-}
 
 // readPlacement sets the CPUs and NUMA nodes that the domain is bound to. libvirt cannot
 // start the domain on a host that does not have them.
@@ -64,7 +34,7 @@ func addPinnedCPUs(d *Domain, set string) {
 	if set == "" {
 		return
 	}
-	cpus, err := parseSet(set)
+	cpus, err := cpuset.Parse(set)
 	if err != nil {
 		d.Block("its CPU pinning: " + err.Error())
 		return
@@ -91,7 +61,7 @@ func readBindings(d *Domain, x *libvirtxml.Domain) {
 // addBinding adds a binding to the nodes in set. In modes other than strict and
 // restrictive the memory may also come from other nodes.
 func addBinding(d *Domain, set, mode string, memory float64) {
-	nodes, err := parseSet(set)
+	nodes, err := cpuset.Parse(set)
 	if err != nil {
 		d.Block("its NUMA nodes: " + err.Error())
 		return

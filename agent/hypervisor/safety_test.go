@@ -58,5 +58,5 @@ func inspectUnknownDevice(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []string{found[0].Blocker}
+	return []string{found[0].Doubts[0].Finding.Detail}
 }

@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"strings"
 
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/support/shell"
@@ -16,14 +15,10 @@ func (d *Libvirt) checkState(ctx context.Context, dom *Domain) {
 	if state != safety.Running {
 		info, _ := d.HostInfo(ctx) // an unknown version counts as too old
 		has.Libvirt = safety.ParseVersion(info.Version)
-		has.Machine = safety.ParseVersion(dom.MachineType[strings.LastIndex(dom.MachineType, "-")+1:])
+		has.Machine = safety.ParseMachineVersion(dom.MachineType)
 	}
-	switch err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); {
-	case err == nil:
-	case state == safety.IOError: // failed storage does not tie it to this host
+	if err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); err != nil {
 		dom.BlockMigration(err.Error())
-	default:
-		dom.Block(err.Error())
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"headroom/agent/internal/safety/safetytest"
 )
 
 func TestDomainsAreReadFromXML(t *testing.T) {
@@ -97,7 +99,7 @@ func TestDevicesOfTheHostBlockMigrations(t *testing.T) {
 		d, err := judgeDomain("<domain type='kvm'><name>x</name><devices>" + c.device + "</devices></domain>")
 		if err != nil {
 			t.Errorf("%s: %v", c.device, err)
-		} else if d.Migratable || !strings.Contains(d.MigrationBlocker, c.why) {
+		} else if !strings.Contains(safetytest.DescribeObjections(d), c.why) {
 			t.Errorf("%s: migratable %t (%q), want it not, for %q", c.device, d.Migratable, d.MigrationBlocker, c.why)
 		}
 	}

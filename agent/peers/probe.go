@@ -53,6 +53,8 @@ func readOffer(reply hosts.Reply[planner.Offer], need *planner.Need) planner.Off
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no backing files, volumes or snapshots: upgrade headroom there"}}
 	} else if !o.TakesResize && hasClaim(need, platform.ClaimResize) {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no VM with a pending resize: upgrade headroom there"}}
+	} else if !o.ChecksFindings && safety.NeedsCurrentChecks(need) {
+		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: safety.TooOldForFindings}}
 	}
 	if reply.Missing == nil {
 		o.Unchecked = safety.ReadUnchecked(need, o.ChecksAccess, o.Unchecked)
@@ -88,6 +90,7 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
 	o.TakesFiles = true
 	o.TakesResize = true
+	o.ChecksFindings = true
 	o.ChecksAccess, o.Unchecked = true, unchecked
 	if c.findAttempt != nil {
 		o.KnownAttempt = c.findAttempt(ctx, need.VM)

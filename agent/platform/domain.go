@@ -56,6 +56,8 @@ type Domain struct {
 	MemoryMiB, MaxMemoryMiB float64
 	HugePageKiB             int      // size of the pages that its memory consists of; 0: ordinary ones
 	Taps                    []string // the VM's network interfaces on the host
+	// AllocatesHugePages means that the platform takes its huge pages from ordinary memory when it starts.
+	AllocatesHugePages bool
 	// Macvtaps are those of Taps that count as the guest does: what they receive, it receives.
 	Macvtaps []string
 	// CPUModel is the host CPU that the VM needs (host-passthrough); "" for any.
@@ -71,6 +73,10 @@ type Domain struct {
 	MemoryBindings []Binding
 	PinnedCPUs     []int
 	Metadata       Metadata
+	// RuleOrigins says where a manager has each rule, such as in which tag, by the rule's text.
+	RuleOrigins map[string]string
+	// IgnoredBy is the origin of a rule that forbids all migrations, but not a failover; "": there is none.
+	IgnoredBy string
 	// Reference is how a manager's API names the VM.
 	Reference string
 	// Alias is the configured name, if Name differs from it because another guest has the same.

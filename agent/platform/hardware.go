@@ -17,7 +17,12 @@ type Hardware struct {
 	Claims []Claim
 	// VM is its UUID. Only CompareHardware needs it, to tell the VM from others of this host.
 	VM string
+	// CheckFinding is also only for CompareHardware; nil: no finding is accepted.
+	CheckFinding FindingCheck `json:"-"`
 }
+
+// FindingCheck returns a refusal unless an operator of this host has accepted a finding of the guest.
+type FindingCheck func(finding Claim) error
 
 // File is a file that the destination must have with the same size.
 type File struct {

@@ -21,8 +21,7 @@ func (s *Source) Rules() []api.VMRules {
 	list := s.opts.View().VMs
 	out := make([]api.VMRules, len(list))
 	for i := range list {
-		dom := &list[i].Domain
-		out[i] = api.VMRules{VM: dom.ID, Name: dom.Name, Alias: dom.Alias, Rules: rules.List(&dom.Metadata), Problem: dom.Metadata.RulesProblem}
+		out[i] = rules.Describe(&list[i].Domain)
 	}
 	return out
 }

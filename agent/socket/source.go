@@ -22,6 +22,7 @@ import (
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
+	"headroom/agent/internal/safety/accepted"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
@@ -111,6 +112,7 @@ type Options struct {
 	Offline    *offline.Service     // nil: only running VMs migrate
 	Lookback   *queries.Service     // nil: questions about the cluster's history are refused
 	Advisor    *advisor.Advisor     // nil: there is no plan for the cluster, and approved advice is a manual migration
+	Accepted   *accepted.Findings   // nil: no finding can be accepted
 	Power      *power.Service       // nil: no host sleeps
 	Shutdown   *shutdown.Judge      // nil: there is no verdict on going offline; it needs RequestInventory
 

@@ -52,7 +52,7 @@ const (
 )
 
 var commandsByScope = map[scope][]string{
-	scopeCluster: {"cluster", "explain", "capacity", "migrate", "doctor", "ui", "top", "vms", "forecast", "members", "report", "audit",
+	scopeCluster: {"cluster", "explain", "capacity", "migrate", "doctor", "ui", "top", "vms", "forecast", "members", "report", "audit", "accept",
 		"history", "approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake", "health", "mode", "maintain", "import"},
 	scopeEachHost: {"status", "plan", "decisions", "migrations", "events", "power"},
 	scopeHost:     {"power sleep", "power trial"},

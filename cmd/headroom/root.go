@@ -147,6 +147,7 @@ func addCommands(root *cobra.Command, e *env) {
 	)
 	addToGroup(root, "control",
 		(&answerCmd{env: e}).newCommand(),
+		(&acceptCmd{env: e}).newCommand(),
 		(&cordonCmd{env: e}).newCordonCommand(),
 		(&cordonCmd{env: e}).newUncordonCommand(),
 		(&modeCmd{env: e}).newCommand(),

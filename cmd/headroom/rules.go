@@ -140,6 +140,9 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 			if r.Rule != nil {
 				rule = r.Rule.String()
 			}
+			if r.Origin != "" {
+				rule += " (" + r.Origin + ")"
+			}
 			cli.WriteRow(w, r.VMName, r.Host, rule, r.State, display.OrAbsent(r.Note))
 		}
 		for _, why := range report.Silent {

@@ -15,6 +15,12 @@ type Question struct {
 	Host planner.HostID
 	// MayShare says that the VM's anti-affinity is suspended.
 	MayShare bool
+	// IsBoot asks whether the VM could start there, as after a failure. Otherwise it must be able to migrate there.
+	IsBoot bool
+}
+
+func (u *unit) newQuestion(vm *VM, host planner.HostID) Question {
+	return Question{VM: vm, Host: host, MayShare: u.mayShare, IsBoot: u.boots}
 }
 
 // Comparer asks the hosts. For each question it returns why the host could not; empty: it could.
@@ -32,9 +38,10 @@ type pair struct {
 	vm       planner.VMID // empty for a new one
 	host     planner.HostID
 	mayShare bool
+	isBoot   bool
 }
 
-func (q Question) key() pair { return pair{q.VM.Need.VM, q.Host, q.MayShare} }
+func (q Question) key() pair { return pair{q.VM.Need.VM, q.Host, q.MayShare, q.IsBoot} }
 
 // answers is what the hosts have said so far, for one question to the cluster.
 type answers struct {
@@ -62,13 +69,29 @@ func (a *answers) whyRefused(q Question) string {
 // isUnasked reports whether the search has ended without a host's answer about any VM of a unit.
 func (a *answers) isUnasked(u *unit, h *host) bool {
 	return a.isFinal && !slices.ContainsFunc(u.vms, func(vm *VM) bool {
-		_, isKnown := a.known[Question{vm, h.ID, u.mayShare}.key()]
+		_, isKnown := a.known[u.newQuestion(vm, h.ID).key()]
 		return isKnown
 	})
 }
 
-// askUnanswered puts those of some questions that have no answer yet.
+// askUnanswered puts those of some questions that have no answer yet. A VM can boot wherever it can migrate, so one
+// answer usually serves both N+1 and a drain.
 func (a *answers) askUnanswered(questions []Question) {
+	migrations := slices.Clone(questions)
+	for i := range migrations {
+		migrations[i].IsBoot = false
+	}
+	a.askHosts(migrations)
+
+	for i, q := range questions {
+		if q.IsBoot && a.known[migrations[i].key()] == "" {
+			a.known[q.key()] = ""
+		}
+	}
+	a.askHosts(questions)
+}
+
+func (a *answers) askHosts(questions []Question) {
 	var open []Question
 	for _, q := range questions {
 		if _, isKnown := a.known[q.key()]; !isKnown {
@@ -121,7 +144,7 @@ func (a *answers) refusesAny(p *packing) bool {
 	}
 	for u, to := range p.to {
 		for _, vm := range u.vms {
-			if a.whyRefused(Question{vm, to.ID, u.mayShare}) != "" {
+			if a.whyRefused(u.newQuestion(vm, to.ID)) != "" {
 				return true
 			}
 		}
@@ -135,10 +158,10 @@ func (p *packing) listQuestions(round int) (out []Question) {
 	for _, u := range p.units {
 		for _, vm := range u.vms {
 			if to := p.to[u]; to != nil {
-				out = append(out, Question{vm, to.ID, u.mayShare})
+				out = append(out, u.newQuestion(vm, to.ID))
 			}
 			for _, h := range p.hosts[:p.countHostsToAsk(u, vm, round)] {
-				out = append(out, Question{vm, h.ID, u.mayShare})
+				out = append(out, u.newQuestion(vm, h.ID))
 			}
 		}
 	}
@@ -154,7 +177,7 @@ func (p *packing) countHostsToAsk(u *unit, vm *VM, round int) int {
 	}
 	count := firstHosts
 	if to := p.to[u]; to != nil && p.answers.wasRefused[vm.Need.VM] {
-		if _, isConfirmed := p.answers.known[Question{vm, to.ID, u.mayShare}.key()]; !isConfirmed {
+		if _, isConfirmed := p.answers.known[u.newQuestion(vm, to.ID).key()]; !isConfirmed {
 			count <<= 2 * (round - 1)
 		}
 	}

@@ -180,7 +180,7 @@ func (d *drain) placeOnHost(p *packing, u unit, name string) (refusal string) {
 	u.fill = max(1, d.plan.fill, u.ownShare())
 	u.mayShare = d.Forced
 	if p.answers.compare != nil {
-		p.answers.askUnanswered([]Question{{u.vms[0], hosts[i].ID, u.mayShare}})
+		p.answers.askUnanswered([]Question{u.newQuestion(u.vms[0], hosts[i].ID)})
 	}
 	if p.checkHost(&u, hosts[i]) != "" {
 		return p.listRefusals(&u, hosts[i:i+1])

@@ -85,7 +85,7 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 			why = p.findAntiAffineVM(n, u.from, h)
 		}
 		if why == "" {
-			why = p.answers.whyRefused(Question{u.vms[i], h.ID, u.mayShare})
+			why = p.answers.whyRefused(u.newQuestion(u.vms[i], h.ID))
 		}
 		if why != "" && len(u.needs) > 1 {
 			return "for " + n.Name + ", " + why

@@ -57,7 +57,7 @@ func (c *Cluster) listLeavers() (leavers [][]*unit, sum float64) {
 			break
 		}
 		busy, alone, gains := h.load.FindBusy(), h.load.Emptied(), map[*unit]float64{}
-		units := slices.DeleteFunc(c.listLostUnits(h), func(u *unit) bool {
+		units := slices.DeleteFunc(c.listRunningUnits(h), func(u *unit) bool {
 			if slices.ContainsFunc(u.vms, func(vm *VM) bool { return vm.DrainStays != "" }) {
 				return true
 			}

@@ -23,6 +23,8 @@ type unit struct {
 	fill float64
 	// mayShare lets it run beside VMs that anti-affinity keeps apart from it, if it finds no other host.
 	mayShare bool
+	// boots means that its VMs start on the other host, and need not be able to migrate.
+	boots bool
 	// isOptional keeps it from the hosts on which something would get worse: see whyHarmful.
 	isOptional bool
 	// keepsBackup keeps it from the hosts on which its backups would end.
@@ -108,7 +110,16 @@ func (u *unit) joinWith(other *unit) *unit {
 }
 
 // listLostUnits returns all VMs of a host as they need another one after its loss.
-func (c *Cluster) listLostUnits(h *host) (out []*unit) {
+func (c *Cluster) listLostUnits(h *host) []*unit {
+	units := c.listRunningUnits(h)
+	for _, u := range units {
+		u.boots = true
+	}
+	return units
+}
+
+// listRunningUnits returns all VMs of a host as they would migrate.
+func (c *Cluster) listRunningUnits(h *host) (out []*unit) {
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; !c.isExpected[vm.Need.VM] && vm.Need.Profile != nil {
 			u := h.newUnit(vm)

@@ -32,6 +32,7 @@ var commands = []struct{ method, path, body string }{
 	{"DELETE", "/v1/health/alarms", ""},
 	{"POST", "/v1/health/notifications/test", ""},
 	{"POST", "/v1/health/silences", `{"code":"alarm","reason":"x","until":"` + time.Now().Add(time.Hour).Format(time.RFC3339) + `"}`},
+	{"POST", "/v1/acceptances", `{"guest":"x","finding":"device:mfrggzdfmztwq2lknnwg23tp"}`},
 	{"PUT", "/v1/pause", `{}`},
 	{"POST", "/v1/vms/db/migrate", `{"to":"hv2"}`},
 	{"POST", "/v1/vms/db/rules", `{"add":[{"kind":"pin"}]}`},

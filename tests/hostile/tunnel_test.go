@@ -129,12 +129,14 @@ func procedure(n int, args ...any) func(s *site) error {
 
 // prepare begins a migration with a description that is changed.
 func prepare(old, changed string) func(s *site) error {
-	return doesNotPass(func(s *site) []byte {
-		xml := strings.Replace("<domain type='kvm'><name>"+ownName+"</name><uuid>"+ownID+
-			"</uuid><memory unit='MiB'>256</memory><vcpu>1</vcpu><devices></devices></domain>", old, changed, 1)
-		uri := "unix://" + filepath.Join(s.victim.DataDir(), "tunnel", "1.tunnelmigrate.dest."+ownName)
-		return call(remote, int(libvirtrpc.ProcPrepare), 2, "migrate_uri", 7, uri, "destination_xml", 7, xml, "", flags)
-	})
+	return doesNotPass(func(s *site) []byte { return s.encodePrepare(old, changed) })
+}
+
+func (s *site) encodePrepare(old, changed string) []byte {
+	xml := strings.Replace("<domain type='kvm'><name>"+ownName+"</name><uuid>"+ownID+
+		"</uuid><memory unit='MiB'>256</memory><vcpu>1</vcpu><devices></devices></domain>", old, changed, 1)
+	uri := "unix://" + filepath.Join(s.victim.DataDir(), "tunnel", "1.tunnelmigrate.dest."+ownName)
+	return call(remote, int(libvirtrpc.ProcPrepare), 2, "migrate_uri", 7, uri, "destination_xml", 7, xml, "", flags)
 }
 
 // tunnels are tried with a lease for an own VM.

@@ -160,7 +160,7 @@ func TestAssessmentNamesWhatIsWrongOrUnknown(t *testing.T) {
 		"ZFS in version 9": {withLargeZFSCache(9), "<nil> [] [] []", true},
 		"ZFS in version 8": {withLargeZFSCache(8), "may suffice for the failure of pve1.", false},
 		"snippet":          {withSetting("hookscript", "local:snippets/hook.sh"), "assumed to have those of vm100.", true},
-		"huge pages":       {withSetting("hugepages", "2"), "free huge pages", false},
+		"huge pages":       {withSetting("hugepages", "2"), "reserved huge pages", true},
 		"backup":           {withSetting("lock", "backup"), "<nil> [] [] []", true},
 		"no statistics":    {func(c *Cluster) { c.guests[100].meanCPU = 0 }, "CPU demand is unknown: vm100.", true},
 		"storage of one node": {func(c *Cluster) {

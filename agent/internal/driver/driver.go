@@ -15,6 +15,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/safety"
+	"headroom/agent/internal/safety/accepted"
 	"headroom/agent/migration"
 	"headroom/agent/peers"
 	"headroom/agent/platform"
@@ -126,6 +127,7 @@ type Agent struct {
 	Journal    migration.Journal
 	Cluster    *peers.Cluster
 	Hosts      *hosts.Inventory
+	Accepted   *accepted.Findings
 	Mesh       Mesh // nil: the host stands alone
 	ReadStatus func() (host.Status, error)
 

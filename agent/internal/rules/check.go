@@ -88,6 +88,7 @@ func Check(hosts []Host, only string) []api.CheckedRule {
 			}
 			for _, r := range vm.Rules {
 				line.Rule = &r
+				line.Origin = vm.Origins[r.String()]
 				line.State, line.Note = c.checkRule(vm, r)
 				out = append(out, line)
 			}

@@ -13,6 +13,7 @@ const (
 	KindNetwork = "link"       // Value names the network, Detail says where it leads, and Place is its MTU
 	kindVendor  = "cpu-vendor" // Value is the vendor of the source's CPU
 	kindFlags   = "cpu-flags"  // Value has the flags, separated by spaces
+	kindCPUType = "cpu-type"   // Place names the type, and Value has the flags of the source
 	kindFile    = "host-file"  // Value names the file, and Place the setting
 	kindSpace   = "space"      // Value is a number of bytes, and Place the pool
 

@@ -80,6 +80,8 @@ var withoutSeparators = strings.NewReplacer("_", "", "-", "", ".", "")
 // ClaimFlags records the flags of this CPU that a VM gets from a value of QEMU's -cpu option.
 // Those that a named model implies are not known.
 func (p Processor) ClaimFlags(dom *platform.Domain, option string) {
+	p.claimNamedType(dom, option)
+
 	switches := map[string]bool{}
 	for _, property := range strings.Split(option, ",")[1:] {
 		name, value, _ := strings.Cut(strings.TrimPrefix(property, "+"), "=")

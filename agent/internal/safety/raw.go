@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"headroom/agent/platform"
@@ -17,14 +18,16 @@ type RawUse struct {
 	Unproven []string
 }
 
-// ClaimRaw records the files of a Raw setting, and keeps the guest on its host unless all of the setting is harmless.
-func ClaimRaw(dom *platform.Domain, setting string, use RawUse) {
+// ClaimRaw records the files of a Raw setting, and a finding unless all of the setting is harmless.
+func ClaimRaw(dom *platform.Domain, setting, value string, use RawUse) {
 	for _, file := range use.Files {
 		ClaimFile(dom, file, setting)
 	}
+
 	if len(use.Unproven) > 0 {
-		dom.Block(fmt.Sprintf("its setting %s has %.80s, which may refer to a disk, device or service of this host: "+
-			"remove that and restart the guest, or migrate it with the platform's own tools", setting, use.Unproven[0]))
+		parts := strings.Join(slices.Compact(slices.Clone(use.Unproven)), ", ")
+		description := fmt.Sprintf("its setting %s has %.80s, which may refer to a disk, device or service of its host", setting, parts)
+		ClaimFinding(dom, RawSetting, description, value)
 	}
 }
 
@@ -60,25 +63,4 @@ func listConfigLines(text string) []string {
 func splitAssignment(line string) (key, value string) {
 	key, value, _ = strings.Cut(line, "=")
 	return strings.TrimSpace(key), strings.TrimSpace(value)
-}
-
-// harmlessLXC matches key=value. Of the host's devices it allows tun (10:200) and fuse (10:229), which have no content.
-var harmlessLXC = compileChoices(`
-	lxc\.(apparmor|cap|init|prlimit|proc|signal|sysctl|cgroup2?\.(cpu|memory|pids))\..*
-	lxc\.(arch|autodev|environment(\.runtime)?|idmap|log\.level|mount\.auto|no_new_privs|pty\.max|tty\.max|uts\.name)=.*
-	lxc\.cgroup2?\.devices\.(deny=.+|allow=c\s+10:(200|229)\s+[rwm]+)
-	lxc\.mount\.entry=(/dev/(net|net/tun|fuse|null|zero|u?random)\s|tmpfs\s+\S+\s+tmpfs\s).*
-	lxc\.seccomp\.profile=`)
-
-// InspectLXCConfig inspects lines of lxc.container.conf.
-func InspectLXCConfig(text string) RawUse {
-	var use RawUse
-	for _, line := range listConfigLines(text) {
-		key, value := splitAssignment(line)
-		isHarmless := harmlessLXC.MatchString(key+"="+value) || key == "lxc.seccomp.profile" && use.addFile(value)
-		if !isHarmless {
-			use.Unproven = append(use.Unproven, key)
-		}
-	}
-	return use
 }

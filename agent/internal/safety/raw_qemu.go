@@ -71,21 +71,51 @@ func InspectQEMUArguments(text string) RawUse {
 	if err != nil {
 		return RawUse{Unproven: []string{"unbalanced quotes"}}
 	}
+	return inspectArgumentList(arguments, (*RawUse).addQEMUOption)
+}
+
+// InspectUntrustedArguments is for arguments with which a compromised host could start QEMU on this one. It allows
+// only options that concern the guest alone. The caller decides whether the guest may read the files.
+func InspectUntrustedArguments(arguments []string) RawUse {
+	use := inspectArgumentList(arguments, func(u *RawUse, name, value string) bool {
+		// QEMU reads two commas as one only in some places.
+		return guestOnlyOptions.MatchString(name) && !strings.Contains(value, ",,") && u.addQEMUOption(name, value)
+	})
+
+	if slices.ContainsFunc(use.Files, func(file string) bool { return strings.Contains(file, ":") }) {
+		return RawUse{Unproven: []string{"a list of files"}} // as -acpitable takes it
+	}
+	return use
+}
+
+var guestOnlyOptions = compileChoices(`acpitable device fw_cfg global M machine rtc set smbios`)
+
+func inspectArgumentList(arguments []string, addOption func(u *RawUse, name, value string) bool) RawUse {
 	var use RawUse
 	for len(arguments) > 0 {
 		match := optionName.FindStringSubmatch(arguments[0])
 		switch {
 		case match == nil: // QEMU opens it as a disk
-			return RawUse{Unproven: []string{"an argument without an option"}}
+			use.Unproven = append(use.Unproven, "an argument without an option")
+			arguments = arguments[1:]
 		case qemuSwitches.MatchString(match[1]):
 			arguments = arguments[1:]
-		case len(arguments) > 1 && use.addQEMUOption(match[1], arguments[1]):
+		case len(arguments) > 1 && addOption(&use, match[1], arguments[1]):
 			arguments = arguments[2:]
 		default:
-			return RawUse{Unproven: []string{"the option -" + match[1]}}
+			use.Unproven = append(use.Unproven, "the option -"+match[1])
+			arguments = skipOption(arguments)
 		}
 	}
 	return use
+}
+
+// skipOption removes the first option, and its value if it seems to have one.
+func skipOption(arguments []string) []string {
+	if len(arguments) > 1 && !optionName.MatchString(arguments[1]) {
+		return arguments[2:]
+	}
+	return arguments[1:]
 }
 
 // addQEMUOption reports whether an option is harmless.

@@ -36,20 +36,36 @@ var rawCases = map[string]rawCase{
 			`-audio alsa`, `-audio driver=wav,path=/srv/a`, `-vnc localhost:5500,reverse=on`, `-vnc :1,reverse`,
 		},
 	},
+	"untrusted arguments": {
+		inspect: func(text string) RawUse { return InspectUntrustedArguments(strings.Fields(text)) },
+		harmless: map[string][]string{
+			`-fw_cfg name=opt/com.coreos/config,file=/srv/a.ign -acpitable file=/srv/slic`:      {"/srv/a.ign", "/srv/slic"},
+			`-smbios type=1,serial=ds=nocloud;s=http://seed/ -set device.scsi0.rotation_rate=1`: nil,
+		},
+		unproven: []string{
+			`-D /etc/cron.d/a`, `-qmp tcp:0:4444,server`, `-vnc :1`, `-smp 64`, `-cpu host`, `-kernel /srv/a`, `-device vfio-pci`,
+			`-smbios a,,file=/etc/shadow`, `-acpitable data=/srv/a:/etc/shadow`, `-global e1000.romfile=/etc/shadow`,
+		},
+	},
 	"QEMU configuration": {
 		inspect:  InspectQEMUConfig,
 		harmless: map[string][]string{"[device \"qemu_gpu\"]\n# none\n[machine]\nhpet = \"off\"\n[global][1]\nvalue = \"\"": nil},
 		unproven: []string{"[drive \"d\"]\nfile = \"/dev/sdb\"", "[device \"d\"]\ndriver = \"vfio-pci\"", `file = "SECRET"`},
 	},
 	"LXC": {
-		inspect: InspectLXCConfig,
+		inspect: func(text string) RawUse {
+			return InspectLXCConfig(text, func(device string) bool { return device == "/dev/ttyUSB7" })
+		},
 		harmless: map[string][]string{
 			"lxc.apparmor.profile = unconfined\nlxc.cap.drop =\nlxc.idmap=u 0 100000 65536":                  nil,
 			"lxc.cgroup2.devices.allow = c 10:200 rwm\nlxc.mount.entry = /dev/net/tun dev/net/tun none bind": nil,
+			"lxc.cgroup2.devices.allow = a\nlxc.mount.entry = /dev/ttyUSB7 dev/ttyUSB7 none bind,optional":   nil,
+			"lxc.mount.entry = /dev/dri dev/dri none bind,optional,create=dir":                               {"/dev/dri"},
 			"lxc.seccomp.profile = /etc/profile.seccomp":                                                     {"/etc/profile.seccomp"},
 		},
 		unproven: []string{
 			"lxc.mount.entry = /dev/sdb mnt ext4", "lxc.mount.entry = /srv srv none bind", "lxc.mount.fstab = /etc/a", "lxc.include = /etc/a",
+			"lxc.mount.entry = /dev/ttyUSB0 dev/a none bind,optional", "lxc.mount.entry = /dev/ttyUSB7 dev/a none bind",
 			"lxc.cgroup2.devices.allow = b 8:16 rwm", "lxc.net.1.type = phys", "lxc.hook.pre-start = mount SECRET", "lxc.cgroup2.cpuset.cpus = 3",
 		},
 	},

@@ -11,7 +11,7 @@ import (
 type Class int
 
 const (
-	// Unknown is the class of a setting that the schema lacks. It may depend on the host, so the guest stays.
+	// Unknown is the class of a setting that the schema lacks. It may depend on the host, so it is a finding.
 	Unknown Class = iota
 	// Portable settings mean the same on every host.
 	Portable
@@ -55,8 +55,7 @@ func (s Schema) Classify(key string) Class {
 	return Unknown
 }
 
-// BlockUnknown keeps a guest on its host because of a setting of the class Unknown.
-func BlockUnknown(dom *platform.Domain, setting string) {
-	dom.Block(fmt.Sprintf("headroom does not know whether its setting %.120s works on another host: "+
-		"upgrade headroom, remove the setting, or migrate it with the platform's own tools", setting))
+// ClaimUnknown records a finding for a setting of the class Unknown.
+func ClaimUnknown(dom *platform.Domain, setting, value string) {
+	ClaimFinding(dom, UnknownSetting, fmt.Sprintf("headroom does not know whether its setting %.80s works on another host", setting), value)
 }

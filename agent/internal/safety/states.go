@@ -33,9 +33,22 @@ func ParseVersion(text string) Version {
 	return v
 }
 
+// ParseMachineVersion returns the oldest QEMU that has a machine type such as "pc-q35-10.0". The types of
+// distributions count only from QEMU 10.0 on.
+func ParseMachineVersion(machine string) Version {
+	name := machine[strings.LastIndex(machine, "-")+1:]
+	release, isRHEL := strings.CutPrefix(name, "rhel")
+
+	if isRHEL && !ParseVersion(release).IsBefore(Version{10, 2}) || name == "questing" || name == "resolute" {
+		return Version{10, 0}
+	}
+	return ParseVersion(name)
+}
+
 func (v Version) String() string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
 
-func (v Version) isBefore(other Version) bool { return slices.Compare(v[:], other[:]) < 0 }
+// IsBefore reports whether v is the older version.
+func (v Version) IsBefore(other Version) bool { return slices.Compare(v[:], other[:]) < 0 }
 
 // Versions are those of the software that runs a guest.
 type Versions struct {
@@ -101,7 +114,7 @@ func (t StateTable) Check(state GuestState, has Versions, guest string) error {
 	if !rule.isTested {
 		return fmt.Errorf("it is %s, and migrating in that state is not known to be safe: %s", state, remedy)
 	}
-	if has.Libvirt.isBefore(rule.since.Libvirt) || has.Machine.isBefore(rule.since.Machine) {
+	if has.Libvirt.IsBefore(rule.since.Libvirt) || has.Machine.IsBefore(rule.since.Machine) {
 		return fmt.Errorf("it is %s, and migrating in that state needs at least libvirt %s and a machine type of QEMU %s: %s",
 			state, rule.since.Libvirt, rule.since.Machine, remedy)
 	}

@@ -56,7 +56,7 @@ var definitions = []situation{
 	{name: "3D graphics for its next start", obstacle: "switch accel3d and gl off", vm: device(lab.SPICEConsole),
 		source:       editDefinition(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
 		adviceSource: editAndRestart("s/accel3d='yes'/accel3d='no'/; s/<gl enable='yes'[^>]*>/<gl enable='no'\\/>/")},
-	{name: "its console's port is in use there", obstacle: "give it autoport='yes'",
+	{name: "its console's port is in use there", obstacle: "autoport='yes'",
 		vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
 		adviceSource: editAndRestart("s/port='5977' autoport='no'/autoport='yes'/")},
 	{name: "it writes to a directory that the other host lacks", obstacle: "create it here", adviceDestination: "mkdir -p /run/vouched/$vm",
@@ -73,7 +73,7 @@ var definitions = []situation{
 		source:  "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw"),
 		prepare: changeSettings(withoutVouched), advice: changeSettings(nil), undo: changeSettings(nil)},
 	{name: "Ignition's file in a shared directory that the agents were not told of",
-		alone: true, obstacle: "add its directory to libvirt.shared_paths on all hosts and restart their agents",
+		alone: true, obstacle: "outside libvirt.shared_paths",
 		source: "echo '{}' > $vouched/$vm.ign; " +
 			editAndRestart("s|<os>|<sysinfo type='fwcfg'><entry name='opt/com.coreos/config' file='$vouched/$vm.ign'/></sysinfo>&|"),
 		prepare: changeSettings(withoutVouched), advice: changeSettings(nil), undo: changeSettings(nil)},

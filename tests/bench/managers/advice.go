@@ -89,7 +89,7 @@ const (
 var adviceCases = []adviceCase{
 	{"a VM as Incus makes it, with pinned CPUs and cluster.evacuate=stop",
 		bareProfile + "launch --profile bare -c limits.cpu=0-0 -c cluster.evacuate=stop", mayMove,
-		[]string{"cluster.evacuate=auto", "private-networks=leave", "limits.cpu=1", setStateful, "disks=move"}},
+		[]string{"cluster.evacuate=auto", "private-networks=leave", setStateful, "disks=move"}},
 	{"a VM whose profile became stateful while it ran", `incus profile copy default late; incus profile unset late migration.stateful
 		launch --profile late; incus profile set late migration.stateful=true || true; sleep 20`, mayMove, []string{setStateful}},
 	{"a VM that gets a USB device after the advice, and cannot start with the key", "launch" + notStateful,

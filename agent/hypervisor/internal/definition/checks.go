@@ -6,10 +6,11 @@ import (
 	"net"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"headroom/agent/internal/safety"
 )
 
 // This file has the decisions of the table that depend on values.
@@ -43,7 +44,7 @@ func checkClock(w *inspection, cpu *node) {
 		return timer.attribute("name") == "tsc" && timer.attribute("frequency") != ""
 	})
 	if steady && !fixed {
-		w.block("QEMU migrates no VM with the CPU feature invtsc unless its frequency is fixed: " +
+		w.blockLive("QEMU migrates no VM with the CPU feature invtsc unless its frequency is fixed: " +
 			"add <timer name='tsc' frequency='HERTZ'/> to its <clock> (virsh edit), and restart it")
 	}
 }
@@ -52,7 +53,7 @@ func checkSecurityLabel(w *inspection, label *node) {
 	switch kind, model := label.attribute("type"), label.attribute("model"); {
 	case kind == "none" && model == "none": // no driver acts on it
 	case kind == "none" || kind == "static":
-		w.needTrust("it chooses its own security label (<seclabel>)")
+		w.needTrust(safety.Privilege, "it chooses its own security label (<seclabel>)", label.place()+label.configuredText())
 	case label.parent == w.domain && (model == "selinux" || model == "apparmor"):
 		w.claim(SecurityModel, model, label)
 	}
@@ -60,7 +61,7 @@ func checkSecurityLabel(w *inspection, label *node) {
 
 func checkController(w *inspection, controller *node) {
 	if controller.attribute("type") == "nvme" {
-		w.block("QEMU cannot migrate its emulated NVMe controller")
+		w.blockLive("QEMU cannot migrate its emulated NVMe controller: " + useOffline)
 	}
 }
 
@@ -94,17 +95,25 @@ func checkInterface(w *inspection, card *node) {
 		// Xen's driver sends a network together with what it consists of. Where QEMU's gets that, it
 		// takes the bridge, and the lease is for the network.
 		if card.child("source").attribute("network") != "" && w.domain.attribute("type") != "xen" {
-			w.needTrust("its interface names both a network and a device of its host")
+			w.needTrust(safety.Privilege, "its interface names both a network and a device of its host", card.configuredText())
 		}
 	case "hostdev", "vdpa":
-		w.block("it has a network device of the host")
+		useHostDevice(w, card, "it has a network device of the host")
 	case "vhostuser":
-		w.block("it has a vhost-user interface, whose socket the destination may lack")
+		w.addDoubt(safety.HostNetwork, "it has a vhost-user interface, whose socket the destination may lack", card.configuredText())
 	case "ethernet":
-		w.block("its interface was set up outside libvirt (type ethernet)")
+		w.addDoubt(safety.HostNetwork, "its interface was set up outside libvirt (type ethernet), so its network is not checked", card.configuredText())
 	default:
-		w.block("it has a network interface whose connections would not survive")
+		w.addDoubt(safety.HostNetwork, "it has a network interface whose connections would not survive", card.configuredText())
 	}
+}
+
+const useOffline = "shut it down, and migrate it with --offline"
+
+// useHostDevice records a device that QEMU cannot migrate. A shut-off VM can move to a host that has an equal one.
+func useHostDevice(w *inspection, device *node, description string) {
+	w.blockLive(description + ": " + useOffline)
+	w.addDoubt(safety.HostDevice, description, device.configuredText())
 }
 
 const has3D = "QEMU cannot migrate its 3D graphics: switch accel3d and gl off (virsh edit), and restart it"
@@ -112,7 +121,7 @@ const has3D = "QEMU cannot migrate its 3D graphics: switch accel3d and gl off (v
 func checkVideo(w *inspection, video *node) {
 	switch {
 	case video.child("model").child("acceleration").attribute("accel3d") == "yes":
-		w.block(has3D)
+		w.blockLive(has3D)
 	case video.child("driver").attribute("name") == "vhostuser":
 		w.block("a program of the host draws its screen (vhost-user)")
 	}
@@ -121,7 +130,8 @@ func checkVideo(w *inspection, video *node) {
 func checkGraphics(w *inspection, g *node) {
 	switch kind := g.attribute("type"); {
 	case kind == "egl-headless" || g.child("gl").attribute("enable") == "yes":
-		w.block(has3D)
+		w.blockLive(has3D)
+		w.addDoubt(safety.HostDevice, "its 3D graphics need a GPU of the host", "")
 	case kind == "sdl" || kind == "desktop":
 		w.block("its screen is a window on the host")
 	}
@@ -145,20 +155,9 @@ func checkGraphics(w *inspection, g *node) {
 	}
 }
 
-func checkPort(w *inspection, port *node) {
-	switch kind := port.attribute("type"); kind {
-	case "", "null", "vc", "pty", "stdio", "file", "pipe", "unix", "spicevmc", "spiceport", "qemu-vdagent", "dbus":
-	case "tcp", "udp":
-		w.needTrust(fmt.Sprintf("its <%s> opens a network connection or port of its host", port.place()))
-	case "dev": // see portPath
-	default:
-		w.block(fmt.Sprintf("its <%s> has the type %.20q, which headroom does not know", port.place(), kind))
-	}
-}
-
 func checkSmartCard(w *inspection, card *node) {
 	if card.attribute("mode") != "passthrough" || card.attribute("type") != "spicevmc" { // else it is the viewer's
-		w.needTrust("it has a smart card of its host (<smartcard>)")
+		w.needTrust(safety.HostDevice, "it has a smart card of its host (<smartcard>)", card.configuredText())
 	}
 }
 
@@ -185,7 +184,7 @@ func checkContextID(w *inspection, cid *node) {
 
 func bootloaderArguments(w *inspection, _ *node, arguments string) {
 	if strings.Contains(arguments, "/") {
-		w.needTrust("the arguments of its boot loader may name a file of its host")
+		w.needTrust(safety.HostFile, "the arguments of its boot loader may name a file of its host", arguments)
 	}
 }
 
@@ -242,57 +241,9 @@ func slashedPath(w *inspection, n *node, file string) {
 	}
 }
 
-// terminal matches a pseudo terminal. libvirt opens a new one at the destination.
-var terminal = regexp.MustCompile(`^/dev/pts/[0-9]+$`)
+func checkFileSystem(w *inspection, share *node) {
+	w.blockLive("it mounts a host directory: remove its <filesystem> (virsh edit) and restart the VM; a network share can replace it")
 
-func terminalPath(w *inspection, port *node, file string) {
-	if port.attribute("type") != "pty" || !terminal.MatchString(file) {
-		w.claim(Input, file, port)
-	}
-}
-
-// channelDir matches the folder that libvirt makes for the channels of a VM, with the VM's
-// short name.
-var channelDir = regexp.MustCompile(`^/(?:var/lib|run)/libvirt/qemu/channel/(?:target/domain-)?[0-9]+-([^/]+)/[^/.][^/]*$`)
-
-func portPath(w *inspection, source *node, file string) {
-	const shortName = 20 // bytes
-	port := source.parent
-	channel := channelDir.FindStringSubmatch(file)
-	switch kind := port.attribute("type"); {
-	case kind == "pty":
-		terminalPath(w, port, file)
-	case kind == "dev":
-		w.needTrust(fmt.Sprintf("its <%s> is a device of its host", port.place()))
-	case kind == "file":
-		logPath(w, source, file)
-	case port.name == "channel" && channel != nil && channel[1] == w.vmName[:min(len(w.vmName), shortName)]:
-		// With the channel of another VM, the two could talk to each other.
-	case kind == "unix" && source.attribute("mode") == "bind":
-		w.claim(Output, file, source)
-	default:
-		w.claim(Input, file, source)
-	}
-}
-
-// These match what follows the VM's name in that of a port's log. The files of another VM are its name and an ending with a
-// dot, such as web.prod.log, web.prod.log.0 and web.prod-serial0.log for web.prod, and web.log.0 for web.
-var (
-	// ownEnding leaves no room for a longer name.
-	ownEnding = regexp.MustCompile(`^\.[A-Za-z][\w-]*$`)
-	// portLog, as libvirt's manual and most tools have it, is also libvirt's log of the one VM that has all before ".log" as its name.
-	portLog = regexp.MustCompile(`^([-_](serial|console)[0-9]*|\.[A-Za-z0-9]+)\.log$`)
-)
-
-// logPath lets a VM write to libvirt's folder for logs, under its own name.
-func logPath(w *inspection, n *node, file string) {
-	dir, name := path.Split(file)
-	switch rest, isOwn := strings.CutPrefix(name, w.vmName); {
-	case dir != "/var/log/libvirt/qemu/" || !isOwn:
-		w.claim(Output, file, n)
-	case portLog.MatchString(rest):
-		w.claim(Log, file, n)
-	case !ownEnding.MatchString(rest):
-		w.claim(Output, file, n)
-	}
+	description := fmt.Sprintf("it mounts the host directory %.100q", share.child("source").attribute("dir"))
+	w.addDoubt(safety.HostFile, description, share.configuredText())
 }

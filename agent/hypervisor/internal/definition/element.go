@@ -40,6 +40,16 @@ func never(names, why string) element {
 	return ignored(names).checked(func(w *inspection, _ *node) { w.block(why) })
 }
 
+// hostDevice returns elements that pass something of the host through.
+func hostDevice(names, description string) element {
+	return ignored(names).checked(func(w *inspection, n *node) { useHostDevice(w, n, description) })
+}
+
+// neverLive returns elements with which only a shut-off VM can move.
+func neverLive(names, why string) element {
+	return harmless(names).checked(func(w *inspection, _ *node) { w.blockLive(why + ": " + useOffline) })
+}
+
 // with returns the elements with a rule for some of their values.
 func (e element) with(names string, rule valueRule) element {
 	values := map[string]valueRule{}

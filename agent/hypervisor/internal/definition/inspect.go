@@ -1,9 +1,12 @@
 package definition
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"headroom/agent/internal/safety"
 )
 
 // Kind is a kind of claim. The words travel between hosts.
@@ -41,9 +44,12 @@ type Findings struct {
 	Claims []Claim
 	// Blocker says why the VM cannot move; "" if it can.
 	Blocker string
-	// NeedsTrust says why it can move only between hosts that trust each other with everything;
-	// "" if it can pass the tunnel.
-	NeedsTrust string
+	// LiveBlocker says why it cannot migrate while it runs; "" if it can.
+	LiveBlocker string
+	// Doubts need the acceptance of the destination's operator.
+	Doubts []Doubt
+	// NeedsCurrentTunnel means that the tunnel of release 0.7.0 rejects the definition.
+	NeedsCurrentTunnel bool
 }
 
 // MaxClaims bounds the claims of a definition.
@@ -108,7 +114,7 @@ func (w *inspection) visit(n *node, e *element) {
 	seen := map[string]bool{}
 	for _, a := range n.attributes {
 		switch name := a.Name.Local; {
-		case a.Name.Space == "xmlns": // elements with such a prefix are refused
+		case a.Name.Space == "xmlns": // elements with such a prefix go to inspectExtension
 		case a.Name.Space != "" || name == "xmlns" || seen[name]: // libvirt might read another value than this package
 			w.block(fmt.Sprintf("its element <%s> has a name space, or an attribute twice", n.place()))
 		default:
@@ -121,11 +127,11 @@ func (w *inspection) visit(n *node, e *element) {
 		switch known := e.findChild(child.name); {
 		case known != nil:
 			w.visit(child, known)
-		case strings.Contains(child.name, ":"): // such as qemu:commandline
-			w.needTrust(fmt.Sprintf("it has the element <%s>, which can give it anything of its host", child.place()))
+		case strings.Contains(child.name, ":"):
+			inspectExtension(w, child)
 		default:
-			w.block(fmt.Sprintf("it has the element <%s>, which headroom does not know: "+
-				"upgrade headroom, or remove the element (virsh edit) and restart the VM", child.place()))
+			description := fmt.Sprintf("it has the element <%s>, which headroom does not know", child.place())
+			w.addDoubt(safety.UnknownSetting, description, child.canonicalText())
 		}
 	}
 }
@@ -138,7 +144,7 @@ func (w *inspection) visitValue(n *node, e *element, name, value string) {
 	case rule != nil:
 		rule(w, n, value)
 	case strings.Contains(value, "/"):
-		w.needTrust(fmt.Sprintf("<%s> has a slash in its %.40s, which may name a file of its host", n.place(), name))
+		w.needTrust(safety.HostFile, fmt.Sprintf("<%s> has a slash in its %.40s, which may name a file of its host", n.place(), name), value)
 	}
 }
 
@@ -148,11 +154,7 @@ func (w *inspection) block(why string) {
 	}
 }
 
-func (w *inspection) needTrust(why string) {
-	if w.NeedsTrust == "" {
-		w.NeedsTrust = why
-	}
-}
+func (w *inspection) blockLive(why string) { w.LiveBlocker = cmp.Or(w.LiveBlocker, why) }
 
 func (w *inspection) claim(kind Kind, value string, n *node) {
 	switch {

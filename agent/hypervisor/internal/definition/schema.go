@@ -86,7 +86,7 @@ var devices = harmless("devices",
 		harmless("target", harmless("node")),
 		harmless("driver", ioThreads)).checked(checkController),
 	harmless("lease", harmless("lockspace key"), harmless("target").with("path", claims(Input))),
-	device("input", harmless("driver"), never("source", "it has an input device of the host")),
+	device("input", harmless("driver"), hostDevice("source", "it has an input device of the host")),
 	device("sound", harmless("audio codec driver")),
 	harmless("audio", harmless("input output", harmless("settings")).with("dev", slashedPath)).
 		with("path", claims(Output)).with("runtimeDir", claims(Input)),
@@ -112,9 +112,9 @@ var devices = harmless("devices",
 	device("pstore", harmless("size"), harmless("path").with(text, claims(Output))),
 	device("hub watchdog nvram panic"),
 	never("crypto", "QEMU cannot migrate its device for cryptography"),
-	never("hostdev", "it has a device of the host"),
-	never("filesystem", "it mounts a host directory: remove its <filesystem> (virsh edit) and restart the VM; a network share can replace it"),
-	never("shmem", "it shares memory with another program of the host"))
+	hostDevice("hostdev", "it has a device of the host"),
+	ignored("filesystem").checked(checkFileSystem),
+	hostDevice("shmem", "it shares memory with another program of the host"))
 
 // device returns harmless elements that also have what every device may have.
 func device(names string, children ...element) element {
@@ -143,7 +143,7 @@ var disk = device("disk",
 	harmless("mirror", imageFormat, diskSource, backingStore).with("file", claims(Disk)), // the VM is busy meanwhile
 	harmless("throttlefilters", harmless("throttlefilter")),
 	harmless("iotune", diskLimits),
-	never("transient", "libvirt migrates no VM with a transient disk"),
+	neverLive("transient", "libvirt migrates no VM with a transient disk"),
 	never("privateData", isStatus)).checked(checkDisk)
 
 const isStatus = "its description has libvirt's private data"

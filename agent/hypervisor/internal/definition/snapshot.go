@@ -64,8 +64,11 @@ func InspectSnapshot(text string) (Snapshot, error) {
 	out := Snapshot{Name: string(n.child("name").text), MemoryFile: n.child("memory").attribute("file")}
 	var w inspection
 	w.visit(n, &snapshot)
-	if why := cmp.Or(w.Blocker, w.NeedsTrust); why != "" {
-		return out, errors.New(why)
+	for _, doubt := range w.Doubts {
+		w.block(doubt.Finding.Detail)
+	}
+	if w.Blocker != "" {
+		return out, errors.New(w.Blocker)
 	}
 	for _, child := range n.children {
 		switch child.name {

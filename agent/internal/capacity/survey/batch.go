@@ -94,6 +94,9 @@ func (s *Surveyor) callCompare(ctx context.Context, host planner.HostID, batch [
 	for i := range answers {
 		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
 		answers[i].Unchecked = safety.ReadUnchecked(&batch[i].Need, answers[i].ChecksAccess, answers[i].Unchecked)
+		if !batch[i].IsNew && !answers[i].ChecksFindings && safety.NeedsCurrentChecks(&batch[i].Need) {
+			answers[i].Problem = safety.TooOldForFindings
+		}
 		if answers[i].Method != batch[i].Need.Method {
 			answers[i].Problem = "its agent only migrates running VMs: upgrade it"
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/safety"
 	"headroom/agent/names"
 	"headroom/agent/records"
 	"headroom/planner"
@@ -30,9 +31,10 @@ type compareAnswer struct {
 	Space []room.PoolSpace `json:"space,omitempty"`
 	// Method repeats that of the need. An agent that only knows live migrations leaves it out.
 	Method planner.Method `json:"method,omitempty"`
-	// ChecksAccess and Unchecked are as in planner.Offer.
-	ChecksAccess bool     `json:"checks_access,omitempty"`
-	Unchecked    []string `json:"unchecked,omitempty"`
+	// ChecksFindings, ChecksAccess and Unchecked are as in planner.Offer.
+	ChecksFindings bool     `json:"checks_findings,omitempty"`
+	ChecksAccess   bool     `json:"checks_access,omitempty"`
+	Unchecked      []string `json:"unchecked,omitempty"`
 
 	isTooOld   bool // to be asked
 	hasExpired bool // the caller had no time left
@@ -58,7 +60,7 @@ func (s *Surveyor) compareConcurrently(ctx context.Context, requests []compareRe
 
 func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
 	refusals, unchecked := s.opts.Cluster.SurveyNeed(ctx, need)
-	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(refusals), ChecksAccess: true, Unchecked: unchecked}
+	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(refusals), ChecksFindings: true, ChecksAccess: true, Unchecked: unchecked}
 	if answer.Problem != "" {
 		return answer
 	}
@@ -129,10 +131,11 @@ type Comparer struct {
 type comparison struct {
 	route
 	mayShare bool
+	isBoot   bool
 }
 
 func identifyQuestion(q room.Question) comparison {
-	return comparison{route{q.VM.Need.VM, q.Host}, q.MayShare}
+	return comparison{route{q.VM.Need.VM, q.Host}, q.MayShare, q.IsBoot}
 }
 
 // route is the migration of a VM to a host.
@@ -193,7 +196,7 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 			continue
 		}
 		from := sources[q.VM.Need.VM]
-		if c.own != nil {
+		if c.own != nil && !q.IsBoot {
 			out[i] = c.own.WhyNotTo(q.VM.Need.VM, q.Host)
 		}
 		if out[i] != "" || from == nil || from.ID == q.Host { // after an imagined migration, a VM can return to its real host
@@ -205,6 +208,9 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 		}
 		need := q.VM.NeedWithDevices()
 		need.From, need.Forced = from.ID, q.MayShare
+		if q.IsBoot {
+			need = safety.ReduceToBoot(need)
+		}
 		places, targets, requests = append(places, i), append(targets, q.Host), append(requests, compareRequest{Need: need})
 	}
 	for k, answer := range c.s.askCompare(ctx, targets, requests) {

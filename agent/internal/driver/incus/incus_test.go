@@ -139,7 +139,7 @@ func TestWhatKeepsAVMHereIsSaidWithItsRemedy(t *testing.T) {
 		in := newWeb()
 		change(&in)
 		m, _ := newFake(t, in)
-		if d := readFirst(t, m); !strings.Contains(d.MigrationBlocker+d.LocalDisks, says) || says == "" && !d.Migratable {
+		if d := readFirst(t, m); !strings.Contains(safetytest.DescribeObjections(d)+d.LocalDisks, says) || says == "" && !d.Migratable {
 			t.Errorf("%q %q, want %q", d.MigrationBlocker, d.LocalDisks, says)
 		}
 	}

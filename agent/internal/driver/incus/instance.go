@@ -178,7 +178,7 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	}
 	dom.Job = cmp.Or(dom.Job, c.describeUnknown(in))
 	if err := in.checkState(); err != nil && dom.Job == "" { // an operation may freeze it for a while
-		dom.Block(err.Error())
+		dom.BlockMigration(err.Error())
 	}
 	readRules(&dom, in)
 	if in.migratesLive() {
@@ -195,9 +195,10 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 			addDisk(&dom, c, in, name)
 		case "none", "tpm":
 		default:
-			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host", name, d["type"]))
+			claimHostDevice(&dom, in, name)
 		}
 	}
+	claimPinning(&dom, in)
 	m.inspectSettings(&dom, in)
 	if in.migratesLive() {
 		m.claimCPU(&dom)
@@ -267,7 +268,7 @@ func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
 		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))
 	}
 	if at, ok := m.backedUp.Load(in.domainReference()); ok && time.Since(at.(time.Time)) < backupsAge {
-		dom.Block(describeBackups(in.domainReference()))
+		dom.BlockMigration(describeBackups(in.domainReference()))
 	} else if ok {
 		m.backedUp.Delete(in.domainReference())
 	}
@@ -281,15 +282,11 @@ func (m *Manager) checkRestart(dom *platform.Domain, c *cluster, in *instance) {
 		d := in.Devices[name]
 		isDir := d["type"] == "disk" && d["path"] != "" && d["path"] != "/" && !c.isAtLeast(7)
 		if !isStateful && (isDir || slices.Contains([]string{"nvme", "virtiofs", "usb"}, d["io.bus"])) {
-			dom.Block(fmt.Sprintf("%s, which Incus does not allow with its device %s", why, name))
+			dom.BlockMigration(fmt.Sprintf("%s, which Incus does not allow with its device %s", why, name))
 		}
 	}
-	if cpus := in.Config["limits.cpu"]; isCPUList(cpus) {
-		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: %s", cpus,
-			in.adviseRestart(in.formatCommand("config set", fmt.Sprint("limits.cpu=", dom.VCPUs)), "")))
-	}
 	if !isStateful {
-		dom.Block(why + ": " + in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false")))
+		dom.BlockMigration(why + ": " + in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false")))
 	}
 }
 

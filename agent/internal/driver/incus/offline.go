@@ -79,8 +79,6 @@ func describeOffline(dom *platform.Domain, in *instance) {
 	dom.VCPUs, _ = strconv.Atoi(cpus) // 0: no limit
 	if isCPUList(cpus) {
 		dom.VCPUs = countCPUs(cpus)
-		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: run %s",
-			cpus, in.formatCommand("config set", fmt.Sprint("limits.cpu=", dom.VCPUs))))
 	}
 }
 

@@ -20,7 +20,7 @@ func TestContainerIsCheckedBeforeItIsStopped(t *testing.T) {
 		"the VM is running on hv1": func(in *instance) { in.Type = "virtual-machine" },
 		"cluster.evacuate is stop": func(in *instance) { in.Config["cluster.evacuate"] = "stop" },
 		"--with-disks":             func(in *instance) { in.Devices["root"]["pool"] = "local" },
-		"belongs to this host":     func(in *instance) { in.Devices["gpu"] = device{"type": "gpu"} },
+		"settings have changed":    func(in *instance) { in.Devices["gpu"] = device{"type": "gpu"} },
 	} {
 		in := newWeb()
 		in.Type = "container"

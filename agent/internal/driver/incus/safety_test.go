@@ -73,7 +73,7 @@ func TestPhysicalNetworkOnACardKeepsTheVM(t *testing.T) {
 	in.Devices["eth0"] = device{"type": "nic", "network": "uplink"}
 	m, d := newFake(t, in)
 	addPhysicalNetwork(d, "eth1")
-	if says := readFirst(t, m).MigrationBlocker; !strings.Contains(says, "a card of this host") {
+	if says := safetytest.DescribeObjections(readFirst(t, m)); !strings.Contains(says, "a card of this host") {
 		t.Errorf("it stays for %q", says)
 	}
 	if !slices.Contains(d.calls, "GET /1.0/networks/uplink?target=hv1") {
@@ -110,7 +110,7 @@ func TestHostBoundSettingsKeepTheVM(t *testing.T) {
 		in := newWeb()
 		change(&in)
 		m, _ := newFake(t, in)
-		if says := readFirst(t, m).MigrationBlocker; !strings.Contains(says, want) {
+		if says := safetytest.DescribeObjections(readFirst(t, m)); !strings.Contains(says, want) {
 			t.Errorf("it stays for %q, want %q", says, want)
 		}
 	}

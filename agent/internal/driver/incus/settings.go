@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 )
@@ -46,15 +47,19 @@ var deviceSettings = map[string]safety.Schema{
 	"tpm": safety.NewSchema(map[safety.Class]string{safety.Portable: `path pathrm type`}),
 }
 
-// inspectSettings blocks an instance whose settings are unknown or bind it to this host, and claims the files that they name.
+// inspectSettings records the findings in the settings of an instance, and claims the files that they name.
 func (m *Manager) inspectSettings(dom *platform.Domain, in *instance) {
 	for _, key := range slices.Sorted(maps.Keys(in.Config)) {
 		switch class := instanceSettings.Classify(key); {
 		case class == safety.Unknown:
-			safety.BlockUnknown(dom, key)
+			safety.ClaimUnknown(dom, key, in.Config[key])
 		case class == safety.Raw:
-			safety.ClaimRaw(dom, key, in.inspectRaw(key))
-		case in.bindsToHost(key):
+			safety.ClaimRaw(dom, key, in.Config[key], in.inspectRaw(key, m.host))
+		case key == "limits.cpu.nodes" && in.Config[key] != "balanced":
+			managed.BindToNodes(dom, key, in.Config[key])
+		case key == "nvidia.runtime" && isTrue(in.Config[key]) && in.Type == "container":
+			safety.ClaimFinding(dom, safety.HostDevice, "its setting nvidia.runtime needs the NVIDIA driver of its host", "")
+		case key == "security.sev" && isTrue(in.Config[key]) && in.migratesLive():
 			dom.Block(fmt.Sprintf("its setting %s binds it to hardware of this host: remove the setting if it is not needed", key))
 		}
 	}
@@ -63,20 +68,20 @@ func (m *Manager) inspectSettings(dom *platform.Domain, in *instance) {
 		schema, hasSchema := deviceSettings[options["type"]]
 		for _, key := range slices.Sorted(maps.Keys(options)) {
 			if hasSchema && schema.Classify(key) == safety.Unknown && !strings.HasPrefix(key, "user.") {
-				safety.BlockUnknown(dom, key+" of device "+name)
+				safety.ClaimUnknown(dom, key+" of device "+name, options[key])
 			}
 		}
 	}
 }
 
-func (i *instance) inspectRaw(key string) safety.RawUse {
+func (i *instance) inspectRaw(key string, host *managed.Host) safety.RawUse {
 	value := i.Config[key]
 	isForOtherType := (key == "raw.lxc") != (i.Type == "container") // a profile may serve both
 	switch {
 	case value == "", isForOtherType:
 		return safety.RawUse{}
 	case key == "raw.lxc":
-		return safety.InspectLXCConfig(value)
+		return safety.InspectLXCConfig(value, host.LacksDevice)
 	case key == "raw.qemu":
 		return safety.InspectQEMUArguments(value)
 	case key == "raw.qemu.conf":
@@ -85,17 +90,30 @@ func (i *instance) inspectRaw(key string) safety.RawUse {
 	return safety.RawUse{Unproven: []string{"commands for QEMU"}}
 }
 
-func (i *instance) bindsToHost(key string) bool {
-	value := i.Config[key]
-	switch key {
-	case "limits.cpu.nodes": // every host has node 0
-		return value != "" && value != "0" && value != "balanced"
-	case "nvidia.runtime":
-		return isTrue(value) && i.Type == "container"
-	case "security.sev":
-		return isTrue(value) && i.migratesLive()
+// claimHostDevice records a device such as a GPU. An instance can restart with an equal one, but not migrate live.
+func claimHostDevice(dom *platform.Domain, in *instance, name string) {
+	device := in.Devices[name]
+	if in.migratesLive() {
+		dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host", name, device["type"]))
+		return
 	}
-	return false
+
+	description := fmt.Sprintf("its device %s of type %s belongs to its host", name, device["type"])
+	safety.ClaimFinding(dom, safety.HostDevice, description, fmt.Sprintf("%q", device))
+}
+
+// claimPinning records the CPUs of limits.cpu. A running VM also has their sockets, cores and threads.
+func claimPinning(dom *platform.Domain, in *instance) {
+	cpus := in.Config["limits.cpu"]
+	if !isCPUList(cpus) {
+		return
+	}
+
+	managed.PinToCPUs(dom, "limits.cpu", cpus)
+	if in.migratesLive() {
+		description := fmt.Sprintf("its limits.cpu %.40q pins it to CPUs whose topology must be the same on both hosts", cpus)
+		safety.ClaimFinding(dom, safety.HostTopology, description, cpus)
+	}
 }
 
 // claimCPU records the CPU flags with which a VM was started. Incus chooses those that all members had at that time.
@@ -108,6 +126,7 @@ func (m *Manager) claimCPU(dom *platform.Domain) {
 		}
 	}
 	m.host.CPU.ClaimFlags(dom, option)
+	safety.ClaimAnyCPU(dom)
 }
 
 // Processor returns the CPU of this member.

@@ -11,7 +11,11 @@ import (
 
 // CompareHardware returns what a VM of another host would lack here.
 func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []string {
-	problems := d.hv.CompareHardware(ctx, need.MachineType, driver.HardwareOf(&need))
+	hardware := driver.HardwareOf(&need)
+	hardware.CheckFinding = d.agent.Accepted.NewCheck(&need)
+
+	problems := d.hv.CompareHardware(ctx, need.MachineType, hardware)
+	problems = append(problems, d.agent.Accepted.CheckNeed(&need)...)
 	if d.isNameTaken(need.VM, need.Name) {
 		problems = append(problems, fmt.Sprintf("another VM has the name %s here: rename it (virsh domrename)", need.Name))
 	}

@@ -158,6 +158,6 @@ func (d *Driver) findLeaseTerms(ctx context.Context, from negotiate.HostID, toke
 		return transfer.Lease{}, fmt.Errorf("%w: the VM was checked for another method", tunnel.ErrNoLease)
 	}
 	arrival := hypervisor.Arrival{ID: string(token.VM), Name: need.Name, MemoryMiB: float64(need.Memory), VCPUs: need.VCPUs, Networks: need.Networks,
-		SharedPaths: d.agent.Config().Libvirt.SharedPaths, Claims: driver.HardwareOf(&need).Claims}
+		SharedPaths: d.agent.Config().Libvirt.SharedPaths, Claims: driver.HardwareOf(&need).Claims, CheckFinding: d.agent.Accepted.NewCheck(&need)}
 	return transfer.Lease{Token: token, From: from, Arrival: arrival, Disks: disksOf(&need), IsOffline: r.Need.Offline}, nil
 }

@@ -66,6 +66,7 @@ func (d *Driver) checkArrival(ctx context.Context, holder safety.Holder) admissi
 	space, err := safety.SumSpace(claims)
 	checked := admission{Verdict: safety.Check(ctx, claims, d.manager), space: space}
 	checked.Add(err)
+	checked.Problems = append(checked.Problems, d.agent.Accepted.CheckNeed(&need)...)
 	if len(checked.Problems) > 0 {
 		return checked
 	}
@@ -107,7 +108,10 @@ func (d *Driver) CheckAccess(ctx context.Context, need planner.Need, depth safet
 	if checker, ok := d.manager.(StorageChecker); ok {
 		verdict = checker.CheckStorage(ctx, &need, depth)
 	}
-	verdict.AddUncheckedNetworks(ctx, driver.HardwareOf(&need).Claims, d.manager.FindNetwork)
+
+	claims := driver.HardwareOf(&need).Claims
+	verdict.AddUncheckedNetworks(ctx, claims, d.manager.FindNetwork)
+	verdict.Add(d.manager.Processor().CheckNamedType(claims))
 	return verdict
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/migration"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -57,6 +58,7 @@ func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 		Request: Request{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
 	dep.Name, dep.MaxDowntime = m.Domain.Name, m.Limits.MaxDowntime
 	dep.Request.Method = m.Method
+	dep.Request.findings = safety.DigestFindings(&m.Domain)
 	r.Departure = new(dep)
 	if err := d.saveRecord(vm, r); err != nil {
 		return err

@@ -183,7 +183,7 @@ func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []strin
 		return []string{info.Maintenance}
 	}
 	verdict := safety.Check(ctx, driver.HardwareOf(&need).Claims, d.manager)
-	return append(verdict.Problems, d.manager.Compare(&need)...)
+	return slices.Concat(verdict.Problems, d.manager.Compare(&need), d.agent.Accepted.CheckNeed(&need))
 }
 
 // Guard is the same for all VMs.

@@ -86,6 +86,11 @@ func (h *Host) FindFile(ctx context.Context, path string) error {
 	return err
 }
 
+// LacksDevice reports whether this host certainly does not have a file in /dev.
+func (h *Host) LacksDevice(path string) bool {
+	return errors.Is(h.FindFile(context.Background(), path), fs.ErrNotExist)
+}
+
 // FindCopySpeed returns the bytes/s of the port by which this host is in a network; 0 if that is not known.
 func FindCopySpeed(network netip.Prefix) float64 {
 	return host.New(host.Options{}).FindNetworkSpeed(network)

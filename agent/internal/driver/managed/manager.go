@@ -85,6 +85,9 @@ type Request struct {
 	WithDisks bool           `json:"with_disks,omitempty"`
 	Task      string         `json:"task,omitempty"` // empty: not known
 	Method    planner.Method `json:"method,omitempty"`
+
+	// findings is safety.DigestFindings of the guest that the destination has checked.
+	findings string
 }
 
 // Place is what a manager says about a VM.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -29,6 +30,8 @@ func CheckOfflineGuest(guest *platform.Domain, o Request) error {
 		return fmt.Errorf("the guest waits until this ends: %s", guest.Job)
 	case !guest.Migratable || guest.AdviseOnly != "":
 		return errors.New(cmp.Or(guest.MigrationBlocker, guest.AdviseOnly))
+	case safety.DigestFindings(guest) != o.findings:
+		return errors.New("its devices or settings have changed since the destination checked them: try again")
 	case guest.LocalDisks != "" && !o.WithDisks: // the manager would copy them without being asked
 		return errors.New(guest.LocalDisks)
 	}

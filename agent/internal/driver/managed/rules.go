@@ -20,6 +20,7 @@ func ReadRules(dom *platform.Domain, written map[string][]api.Rule) {
 			RefuseRule(dom, place, strings.TrimPrefix(err.Error(), api.ErrInvalid.Error()+": "))
 			return
 		}
+		rules.NoteOrigin(dom, &next, place)
 		dom.Metadata = next
 	}
 }

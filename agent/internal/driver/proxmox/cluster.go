@@ -83,6 +83,7 @@ type resource struct {
 	Name       word   `json:"name"`
 	Node       word   `json:"node"`
 	Status     string `json:"status"`
+	Tags       word   `json:"tags"`
 	IsTemplate number `json:"template"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety/safetytest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -122,11 +123,12 @@ func TestContainerMigratesWithDevicesThatEveryNodeHas(t *testing.T) {
 		"/dev/net/tun":                true,
 		"/dev/fuse,gid=0":             true,
 		"mode=0666,path=/dev/net/tun": true,
+		"/dev/dri/renderD128,gid=104": true,
 		"/dev/net/tun2":               false,
 		"path=/dev/ttyUSB0":           false,
 	} {
-		if dom := readContainer(t, newContainerNode(t, answers{"config": `{"dev0":"` + device + `"}`})); dom.Migratable != want {
-			t.Errorf("%s: %q", device, dom.MigrationBlocker)
+		if dom := readContainer(t, newContainerNode(t, answers{"config": `{"dev0":"` + device + `"}`})); (safetytest.DescribeObjections(dom) == "") != want {
+			t.Errorf("%s: %q", device, safetytest.DescribeObjections(dom))
 		}
 	}
 }

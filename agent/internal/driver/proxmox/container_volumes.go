@@ -43,23 +43,13 @@ func (m *Manager) inspectVolumes(ctx context.Context, node, reference string, d 
 	return err
 }
 
-var (
-	volumeKey          = regexp.MustCompile(`^(rootfs|(mp|unused)\d+)$`)
-	containerDeviceKey = regexp.MustCompile(`^dev\d+$`)
-)
+var volumeKey = regexp.MustCompile(`^(rootfs|(mp|unused)\d+)$`)
 
-// portableDevices exist on every node, and have no content.
-var portableDevices = []string{"/dev/net/tun", "/dev/fuse"}
-
-// listVolumes blocks a container that uses a directory or a device of its node.
+// listVolumes blocks a container that uses a directory of its node.
 func (m *Manager) listVolumes(ctx context.Context, config map[string]word) (v containerVolumes) {
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		value := string(config[key])
 		first, _, _ := strings.Cut(value, ",")
-		if containerDeviceKey.MatchString(key) && !slices.Contains(portableDevices, cmp.Or(findProperty(value, "path"), first)) {
-			v.block(fmt.Sprintf("its setting %s passes a device of this node through: "+
-				"if the destination has it too, use pct migrate", key))
-		}
 		if !volumeKey.MatchString(key) {
 			continue
 		}

@@ -17,6 +17,7 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 )
@@ -204,9 +205,6 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
-		if key == "affinity" || strings.HasPrefix(key, "numa") && findProperty(string(d.config[key]), "hostnodes") != "" {
-			dom.Block(fmt.Sprintf("its setting %s binds it to CPUs or memory of this node: remove that, and restart it", key))
-		}
 		if d.isInferred && deviceKey.MatchString(key) && !strings.Contains(string(d.config[key]), "spice") {
 			dom.Block("it uses devices of this node: " + key)
 		}
@@ -215,13 +213,9 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 		dom.Block(d.volumes.blocker)
 	}
 	dom.Networks = d.listBridges()
-	d.hostUse.addToDomain(dom)
+	d.hostUse.addToDomain(dom, d.config)
 	speed, _ := strconv.ParseUint(string(d.config["migrate_speed"]), 10, 32)
 	dom.CopyLimit = float64(speed) * units.MiB
-	size := d.config["hugepages"]
-	if dom.HugePageKiB = map[word]int{"2": 2 << 10, "1024": 1 << 20}[size]; size != "" && dom.HugePageKiB == 0 {
-		dom.Block(fmt.Sprintf("its setting hugepages is %s: choose one size, and restart it", size))
-	}
 	if d.isForbidden {
 		dom.AdviseOnly = "the token may not migrate it: give it VM.Migrate, as " + guide + " says"
 	}
@@ -253,6 +247,10 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	isOffline := dom.State == platform.ShutOff || isContainer(dom.Reference)
 	if isOffline { // the check lists the nodes that lack a mapped device
 		devices = slices.DeleteFunc(devices, func(key string) bool { return p.Mapped[key] != nil })
+	}
+	if i := slices.Index(devices, "clipboard=vnc"); i >= 0 {
+		devices = slices.Delete(devices, i, i+1)
+		dom.BlockMigration("its machine version cannot migrate with clipboard=vnc: remove that from its display, and restart it")
 	}
 	if slices.Sort(devices); len(devices) > 0 {
 		dom.Block("it uses devices of this node: " + strings.Join(slices.Compact(devices), ", "))
@@ -373,8 +371,12 @@ func (d details) maxAge() time.Duration {
 	switch d.addToDomain(&dom, &guest{PID: d.pid}, false); {
 	case d.problem != "" || d.isForbidden:
 		return 2 * backgroundStep
-	case !dom.Migratable || slices.ContainsFunc(dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == claimRefusal }):
+	case !dom.Migratable || slices.ContainsFunc(dom.Hardware.Claims, mayBeRefused):
 		return blockedAge
 	}
 	return detailsAge
+}
+
+func mayBeRefused(c platform.Claim) bool {
+	return c.Kind == claimRefusal || c.Kind == safety.KindFinding
 }

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
@@ -271,16 +270,14 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 	}
 	if state := c.stateOf(g); state != "running" {
 		if err := checkState(state, vmid); err != nil && g.Lock == "" { // a task may halt it for a while
-			dom.Block(err.Error())
+			dom.BlockMigration(err.Error())
 		}
 		dom.IsPrelaunch = g.isPrelaunch()
 		if state == "paused" || state == statePrelaunch {
 			dom.State = platform.Paused
 		}
 	}
-	written := readTags(string(g.Tags))
-	c.applyHA(&dom, written)
-	managed.ReadRules(&dom, written)
+	c.applyRules(&dom, g)
 	m.applyProtection(c, &dom, g, m.detailsOf(g.id))
 	g.addAlias(&dom)
 	if m.hasStaleLock(g) {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"headroom/agent/internal/driver/local"
@@ -65,4 +67,18 @@ func (m *Manager) findPath(ctx context.Context, path string) error {
 		return fmt.Errorf("%w: the API does not show it", safety.ErrUnchecked)
 	}
 	return m.host.FindFile(ctx, path)
+}
+
+func (m *Manager) lacksDevice(path string) bool { return !m.isRemote() && m.host.LacksDevice(path) }
+
+var reservedHugePages = regexp.MustCompile(`(^|\s)hugepages=(0:)?[1-9]`)
+
+// hasHugePagePool reads the kernel's command line. Proxmox VE frees all other huge pages when their VM stops.
+func (m *Manager) hasHugePagePool() bool {
+	if m.isRemote() {
+		return false
+	}
+
+	commandLine, _ := os.ReadFile(filepath.Join(m.root, "proc", "cmdline")) // without it, the usual case is assumed
+	return reservedHugePages.Match(commandLine)
 }

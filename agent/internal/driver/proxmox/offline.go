@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/planner"
@@ -103,14 +104,15 @@ func (m *Manager) newOfflineDomain(c *cluster, g *guest, d details) platform.Dom
 	if g.Status == "running" {
 		dom.State = platform.Running
 	}
+	if option := toCPUOption(string(d.config["cpu"])); !safety.PassesHostCPU(option) {
+		m.host.CPU.ClaimFlags(&dom, option)
+	}
 	if g.Lock == "suspended" {
 		dom.Block("it is hibernated: resume it, and migrate it live")
 	} else if g.Lock != "" {
 		dom.Job = "its lock " + g.Lock
 	}
-	written := readTags(string(g.Tags))
-	c.applyHA(&dom, written)
-	managed.ReadRules(&dom, written)
+	c.applyRules(&dom, g)
 	m.applyProtection(c, &dom, g, d)
 	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" {
 		dom.LocalDisks = fmt.Sprintf("the token cannot see whether its storage %s is shared: "+

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety/safetytest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -42,7 +43,7 @@ func TestContainerVolumes(t *testing.T) {
 		`"unused0":"lvm:vm-200-disk-2"`:                    "--with-disks",
 		`"rootfs":"hidden:vm-200-disk-0,size=1G"`:          "Datastore.Audit",
 		`"mp0":"/srv,mp=/srv"`:                             "add shared=1",
-		`"dev0":"/dev/dri/card0"`:                          "its setting dev0",
+		`"dev0":"/dev/ttyUSB0"`:                            "its setting dev0",
 		`"lxc":[["lxc.mount.entry","/dev/dri dev/dri"]]`:   "its setting lxc",
 	} {
 		guest := readOffline(t, newNode(t, answers{
@@ -54,7 +55,7 @@ func TestContainerVolumes(t *testing.T) {
 		for _, disk := range guest.Disks {
 			size += disk.Image.Size
 		}
-		got := fmt.Sprintf("copies %d MiB: %s%s%s;", size>>20, guest.LocalDisks, guest.MigrationBlocker, guest.Job)
+		got := fmt.Sprintf("copies %d MiB: %s%s%s;", size>>20, guest.LocalDisks, safetytest.DescribeObjections(guest), guest.Job)
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", config, got, want)
 		}

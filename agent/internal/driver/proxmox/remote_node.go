@@ -71,12 +71,6 @@ func (c cpuInfo) findVendor() string {
 	return c.Vendor
 }
 
-// toCPUOption turns a VM's setting cpu into QEMU's option.
-func toCPUOption(setting string) string {
-	model, _, _ := strings.Cut(setting, ",")
-	return cmp.Or(findProperty(setting, "cputype"), model) + "," + strings.ReplaceAll(findProperty(setting, "flags"), ";", ",")
-}
-
 // newNode takes "" for the node that answers.
 func (r *clusterReader) newNode(name string) *remoteNode {
 	n := &remoteNode{reader: r, manager: New(), configs: map[word]map[string]word{}, bridges: map[string]safety.Reach{}}

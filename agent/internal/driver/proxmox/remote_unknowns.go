@@ -42,14 +42,16 @@ func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.
 		r.listUnreadGuests())
 	addIfAny(agentless.SubjectGuests, "A permission of their own hides these guests from the token, so they are left out: %s. See `pveum acl list`.",
 		r.privileges.listHiddenGuests())
-	addIfAny(agentless.SubjectHugePages, "The API does not show free huge pages, so no other node is assumed to have any for %s.",
+	addIfAny(agentless.SubjectHugePages, "The API does not show reserved huge pages, so every node is assumed to allocate them from free memory for %s.",
 		r.selectGuests(func(_ *Manager, dom *platform.Domain) bool { return dom.HugePageKiB > 0 }))
-	addIfAny(agentless.SubjectHostFiles, "The API does not show local files such as snippets, so every node is assumed to have those of %s.",
+	addIfAny(agentless.SubjectHostFiles, "The API does not show local files such as snippets and devices, so every node is assumed to have those of %s.",
 		r.selectGuests(func(m *Manager, dom *platform.Domain) bool {
 			return len(safety.Check(ctx, dom.Hardware.Claims, m).Warnings) > 0
 		}))
 	addIfAny(agentless.SubjectCPUModels, "Processors with different names and equal features are assumed to be one model, for the CPU type host of %s.",
 		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return dom.CPUModel != "" && r.hasAssumedTwin(m.remote) }))
+	addIfAny(agentless.SubjectCPUModels, "The nodes' processors differ, and every node is assumed to run the named CPU types of %s.",
+		r.selectGuests(r.hasUncertainCPUType))
 	addIfAny(agentless.SubjectHistory, "Proxmox VE has no statistics of the last week for these guests, so their CPU demand is unknown: %s. "+
 		"Unless they have just started, see `systemctl status pvestatd rrdcached` on their nodes.",
 		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return slices.Contains(m.remote.unrecorded, dom.ID) }))
@@ -108,6 +110,10 @@ func (r *clusterReader) selectGuests(matches func(*Manager, *platform.Domain) bo
 		}
 	}
 	return selected
+}
+
+func (r *clusterReader) hasUncertainCPUType(_ *Manager, dom *platform.Domain) bool {
+	return slices.ContainsFunc(r.nodes, func(n *remoteNode) bool { return n.manager.host.CPU.CheckNamedType(dom.Hardware.Claims) != nil })
 }
 
 // hasAssumedTwin reports whether nameProcessors has given a node's model to a processor with another name.

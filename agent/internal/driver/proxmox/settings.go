@@ -45,6 +45,8 @@ type hostUse struct {
 	raw      safety.RawUse
 	// hasVirGL means a display whose state QEMU cannot migrate.
 	hasVirGL bool
+	// hasHugePagePool means that the node reserves huge pages when it boots.
+	hasHugePagePool bool
 	// bridges says where each of the guest's bridges leads, unless bridgesErr is set.
 	bridges    map[string]safety.Reach
 	bridgesErr error
@@ -65,7 +67,9 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 			use.unknown = append(use.unknown, key)
 		case class == safety.Raw:
 			use.rawKey = key
-			use.raw = inspectRaw(key, value)
+			use.raw = m.inspectRaw(key, value)
+		case key == "hugepages":
+			use.hasHugePagePool = m.hasHugePagePool()
 		case key == "vga":
 			use.hasVirGL = strings.Contains(value, "virtio-gl")
 		case key == "hookscript":
@@ -85,7 +89,7 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 }
 
 // inspectRaw inspects a VM's QEMU arguments, or a container's LXC settings, which the API lists as pairs.
-func inspectRaw(key, value string) safety.RawUse {
+func (m *Manager) inspectRaw(key, value string) safety.RawUse {
 	if key == "args" {
 		return safety.InspectQEMUArguments(value)
 	}
@@ -97,7 +101,7 @@ func inspectRaw(key, value string) safety.RawUse {
 	for _, pair := range pairs {
 		lines = append(lines, pair[0]+"="+pair[1])
 	}
-	return safety.InspectLXCConfig(strings.Join(lines, "\n"))
+	return safety.InspectLXCConfig(strings.Join(lines, "\n"), m.lacksDevice)
 }
 
 // listPropertyValues returns the values of a text such as "user=…,network=…".
@@ -111,9 +115,12 @@ func listPropertyValues(text string) []string {
 	return values
 }
 
-func (u *hostUse) addToDomain(dom *platform.Domain) {
+func (u *hostUse) addToDomain(dom *platform.Domain, config map[string]word) {
+	claimHardware(dom, config)
+	dom.AllocatesHugePages = dom.HugePageKiB > 0 && !u.hasHugePagePool
+
 	for _, key := range u.unknown {
-		safety.BlockUnknown(dom, key)
+		safety.ClaimUnknown(dom, key, string(config[key]))
 	}
 	for _, key := range slices.Sorted(maps.Keys(u.files)) {
 		for _, name := range u.files[key] {
@@ -121,7 +128,7 @@ func (u *hostUse) addToDomain(dom *platform.Domain) {
 		}
 	}
 	claimStorages(dom, u.storages)
-	safety.ClaimRaw(dom, u.rawKey, u.raw)
+	safety.ClaimRaw(dom, u.rawKey, string(config[u.rawKey]), u.raw)
 	if u.hasVirGL && dom.State != platform.ShutOff {
 		dom.Block("its display virtio-gl cannot migrate live: choose another display and restart it, or shut it down and use --offline")
 	}

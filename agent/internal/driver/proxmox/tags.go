@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"unicode"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 )
@@ -16,10 +18,22 @@ import (
 // A tag can have no colon, so a group is written as group+LABEL.
 const tagPrefix = "headroom."
 
+// applyRules gives a guest the rules of its tags and of HA.
+func (c *cluster) applyRules(dom *platform.Domain, g *guest) {
+	written := readTags(string(g.Tags))
+	c.applyProxLB(dom, g, written)
+	c.applyHA(dom, written)
+	managed.ReadRules(dom, written)
+}
+
+func splitTags(tags string) []string {
+	return strings.FieldsFunc(tags, func(c rune) bool { return c == ';' || c == ',' || unicode.IsSpace(c) })
+}
+
 // readTags returns the rules in a guest's tags, by their place.
 func readTags(tags string) map[string][]api.Rule {
 	written := map[string][]api.Rule{}
-	for tag := range strings.FieldsFuncSeq(tags, func(c rune) bool { return c == ';' || c == ',' || unicode.IsSpace(c) }) {
+	for _, tag := range splitTags(tags) {
 		if len(tag) < len(tagPrefix) || !strings.EqualFold(tag[:len(tagPrefix)], tagPrefix) {
 			continue
 		}
@@ -41,7 +55,7 @@ func (m *Manager) StoreRules(_ context.Context, dom *platform.Domain, changed *p
 		steps = append(steps, "add the tag "+formatTag(r))
 	}
 	for _, r := range subtractRules(&dom.Metadata, changed) {
-		steps = append(steps, "remove the tag "+formatTag(r)+", or the HA rule that says so")
+		steps = append(steps, "remove the "+cmp.Or(dom.RuleOrigins[r.String()], "tag "+formatTag(r)))
 	}
 	if dom.Metadata.RulesProblem != "" {
 		steps = append(steps, "correct "+dom.Metadata.RulesProblem)

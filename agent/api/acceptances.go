@@ -1,0 +1,68 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// Acceptance lets one guest migrate to a host despite one finding, such as a raw QEMU argument.
+type Acceptance struct {
+	Host  string `json:"host"`
+	Guest string `json:"guest"` // its name when the finding was accepted
+	// Finding is an ID that covers the guest's identity and the finding's content. A change of either gives another ID.
+	Finding string `json:"finding"`
+	// Description is absent if the host has not checked the guest yet.
+	Description string    `json:"description,omitempty"`
+	Reason      string    `json:"reason,omitempty"`
+	At          time.Time `json:"at"`
+}
+
+// AcceptRequest names a guest and a finding as a refusal has printed them.
+type AcceptRequest struct {
+	Guest   string `json:"guest"`
+	Finding string `json:"finding"`
+	Reason  string `json:"reason,omitempty"`
+}
+
+// acceptanceSource is a Source that keeps accepted findings.
+type acceptanceSource interface {
+	Acceptances() []Acceptance
+	AcceptFinding(AcceptRequest) (Acceptance, error)
+	RemoveAcceptance(AcceptRequest) (Acceptance, error)
+}
+
+var acceptanceRoutes = []route{{
+	pattern: "GET /acceptances", access: forReaders,
+	id: "acceptances", summary: "The findings of guests that are accepted on this host",
+	handler: answerItems(acceptanceSource.Acceptances),
+}, {
+	pattern: "POST /acceptances", access: forOperators, audit: "accept",
+	id: "acceptFinding", summary: "Let one guest migrate to this host despite one finding",
+	failures: []int{400, 409},
+	handler: answerBody(func(s acceptanceSource, _ *http.Request, req AcceptRequest) (Acceptance, error) {
+		return s.AcceptFinding(req)
+	}),
+}, {
+	pattern: "POST /acceptances/delete", access: forOperators, audit: "remove-acceptance",
+	id: "removeAcceptance", summary: "Remove the acceptance of a finding from this host",
+	failures: []int{400, 404, 409},
+	handler: answerBody(func(s acceptanceSource, _ *http.Request, req AcceptRequest) (Acceptance, error) {
+		return s.RemoveAcceptance(req)
+	}),
+}}
+
+// Acceptances lists the findings that are accepted on one host.
+func (c *Client) Acceptances(ctx context.Context) ([]Acceptance, error) {
+	return getList[Acceptance](ctx, c, "/acceptances")
+}
+
+// AcceptFinding accepts a guest's finding on one host. Hosts do not pass that on.
+func (c *Client) AcceptFinding(ctx context.Context, req AcceptRequest) (Acceptance, error) {
+	return sendCommand[Acceptance](ctx, c, http.MethodPost, "/acceptances", req)
+}
+
+// RemoveAcceptance removes an acceptance from one host.
+func (c *Client) RemoveAcceptance(ctx context.Context, req AcceptRequest) (Acceptance, error) {
+	return sendCommand[Acceptance](ctx, c, http.MethodPost, "/acceptances/delete", req)
+}

@@ -1,0 +1,95 @@
+package hypervisor
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"headroom/agent/hypervisor/internal/definition"
+	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
+)
+
+// checkPermitted returns an error if a claim is for a file that a VM of another host may not use,
+// whether it exists or not.
+func checkPermitted(c Claim, sharedPaths []string, check platform.FindingCheck) error {
+	isPlain := path.IsAbs(c.Value) && path.Clean(c.Value) == c.Value
+
+	var description string
+	switch kind := kindOf(c); kind {
+	case definition.Emulator:
+		if isPlain && isEmulator(c.Value) {
+			return nil
+		}
+		description = fmt.Sprintf("its emulator %q is not a QEMU that root has installed there", c.Value)
+	case definition.Firmware, definition.Input, definition.Output:
+		isPackaged := kind == definition.Firmware && storage.IsWithin(c.Value, "/usr/share")
+		if isPlain && (isPackaged || storage.IsWithin(c.Value, sharedPaths...) || isOwnSocket(c, sharedPaths)) {
+			return nil
+		}
+		description = fmt.Sprintf("it uses the file %q (%s), which is outside libvirt.shared_paths", c.Value, kind)
+	default:
+		return nil
+	}
+
+	return requireAccepted(safety.NewFinding(safety.HostFile, description, ""), check)
+}
+
+func requireAccepted(finding Claim, check platform.FindingCheck) error {
+	if check == nil {
+		return errors.New(finding.Detail)
+	}
+	return check(finding)
+}
+
+// stateSocket matches the places where libvirt's manual and older tools put a guest agent's socket. The directories
+// that libvirt creates there have names without punctuation, or begin with "domain-" or a number and a hyphen.
+var (
+	stateSocket   = regexp.MustCompile(`^/(var/lib|run)/libvirt/qemu/(channel/(target/)?)?\w+[._-][\w.-]+$`)
+	libvirtsEntry = regexp.MustCompile(`^(domain|\d+)-`)
+)
+
+// isOwnSocket reports whether a VM may create a socket in libvirt's directory, provided that no other VM names it.
+func isOwnSocket(c Claim, sharedPaths []string) bool {
+	directory, name := path.Split(c.Value)
+
+	switch {
+	case kindOf(c) != definition.Output || storage.IsWithin(c.Value, sharedPaths...):
+		return false
+	case !stateSocket.MatchString(c.Value) || libvirtsEntry.MatchString(name):
+		return false
+	case directory == "/run/libvirt/qemu/": // it has the status of all running VMs
+		return false
+	}
+
+	info, err := os.Lstat(c.Value) // libvirt deletes what is there
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeSocket
+}
+
+// emulatorName also matches the wrapper scripts of Debian and Ubuntu.
+var emulatorName = regexp.MustCompile(`qemu|^kvm(-spice)?$`)
+
+// isEmulator reports whether a path is that of a QEMU which only root can have installed
+// on this host.
+func isEmulator(file string) bool {
+	real, err := filepath.EvalSymlinks(file)
+	if err != nil || !emulatorName.MatchString(filepath.Base(real)) {
+		return false
+	}
+	info, err := os.Stat(real)
+	if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o022 != 0 {
+		return false
+	}
+	var stat unix.Statfs_t
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	// The type of stat.Type differs between architectures.
+	return ok && owner.Uid == 0 && unix.Statfs(real, &stat) == nil && !storage.SharedFileSystems[int64(stat.Type)]
+}

@@ -1,0 +1,69 @@
+package proxmox
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/platform"
+)
+
+// applyProxLB translates the tags of the balancer ProxLB. As there, only the beginning of a tag selects its kind,
+// and the whole tag names its group.
+func (c *cluster) applyProxLB(dom *platform.Domain, g *guest, written map[string][]api.Rule) {
+	for _, tag := range splitTags(string(g.Tags)) {
+		origin := "tag " + tag
+		switch {
+		case strings.HasPrefix(tag, "plb_ignore"):
+			dom.IgnoredBy = origin
+			dom.BlockMigration("its " + origin + " excludes it from all migrations: remove the tag")
+		case strings.HasPrefix(tag, "plb_pin_") && tag != "plb_pin_":
+			written[origin] = []api.Rule{c.translatePin(strings.TrimPrefix(tag, "plb_pin_"))}
+		case strings.HasPrefix(tag, "plb_anti_affinity"):
+			written[origin] = []api.Rule{c.translateAntiAffinity(g, tag)}
+		case strings.HasPrefix(tag, "plb_affinity"):
+			for _, name := range c.listOthersWithTag(g, tag) {
+				written[origin] = append(written[origin], api.Rule{Kind: "affinity", Level: "must", Value: name})
+			}
+		}
+	}
+}
+
+// translatePin allows one more node. ProxLB skips an unknown node; as a preference, that is listed as unmatched.
+func (c *cluster) translatePin(node string) api.Rule {
+	rule := api.Rule{Kind: "host", Level: "must", Value: node}
+	if _, exists := c.online[node]; !exists {
+		rule.Level = "should"
+	}
+	return rule
+}
+
+// translateAntiAffinity follows ProxLB, which lets guests share a node if their group outnumbers the nodes.
+func (c *cluster) translateAntiAffinity(g *guest, tag string) api.Rule {
+	rule := api.Rule{Kind: "anti-affinity", Level: "must", Value: "group:" + tag}
+	if len(c.listOthersWithTag(g, tag)) >= len(c.online) {
+		rule.Level = "should"
+	}
+	return rule
+}
+
+// listOthersWithTag returns the names of the other running guests in a group.
+func (c *cluster) listOthersWithTag(g *guest, tag string) (names []string) {
+	for vmid, other := range c.resources {
+		if vmid == g.VMID || other.Status == "stopped" || !strings.Contains(string(other.Tags), tag) {
+			continue
+		}
+		if !slices.Contains(splitTags(string(other.Tags)), tag) {
+			continue
+		}
+
+		if other.Name == "VM "+vmid {
+			other.Name = ""
+		}
+		names = append(names, string(cmp.Or(other.Name, "vm-"+vmid)))
+	}
+
+	slices.Sort(names)
+	return names
+}

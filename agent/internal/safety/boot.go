@@ -1,0 +1,45 @@
+package safety
+
+import (
+	"slices"
+
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// Claims that only concern a migration.
+const (
+	KindTunnel    = "tunnel"     // the VM comes through the agents' tunnel
+	KindOtherHost = "other-host" // Value is the UUID of the source
+)
+
+const kindAnyCPU = "boots-on-any-cpu"
+
+// ClaimAnyCPU records that a VM adapts to the CPU of the host on which it starts.
+func ClaimAnyCPU(dom *platform.Domain) { addClaim(dom, platform.Claim{Kind: kindAnyCPU}) }
+
+// ReduceToBoot returns what a guest needs to start on another host, as after a failure. That leaves out the
+// requirements of its running process, and those of the migration itself.
+func ReduceToBoot(need planner.Need) planner.Need {
+	hardware := &need.Hardware
+	takesAnyCPU := need.CPUModel != "" || slices.Contains(hardware.Claims, planner.Claim{Kind: kindAnyCPU})
+
+	if takesAnyCPU {
+		need.CPUModel = ""
+		hardware.CPU = ""
+	}
+	if len(hardware.Claims) > 0 { // they name the same files, without their sizes
+		hardware.Files = nil
+	}
+
+	hardware.Claims = slices.DeleteFunc(slices.Clone(hardware.Claims), func(c planner.Claim) bool {
+		switch c.Kind {
+		case KindTunnel, KindOtherHost, KindCurrentChecks, kindVendor, platform.ClaimProcessor:
+			return true
+		case kindFlags, kindCPUType:
+			return takesAnyCPU
+		}
+		return c.Kind == KindFinding && c.Place == string(Privilege)
+	})
+	return need
+}

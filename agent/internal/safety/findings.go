@@ -1,0 +1,67 @@
+package safety
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/platform"
+	"headroom/internal/finding"
+	"headroom/planner"
+)
+
+// A finding is a part of a guest whose safety only an operator can judge, such as a raw argument or a GPU. The source
+// sends it as a claim, and a destination refuses the guest until its own operator has accepted that finding.
+
+// The kinds of a guest's findings.
+const (
+	RawSetting     finding.Kind = "raw-setting"
+	UnknownSetting finding.Kind = "unknown-setting"
+	HostDevice     finding.Kind = "device"
+	HostFile       finding.Kind = "file"
+	HostNetwork    finding.Kind = "network"
+	HostTopology   finding.Kind = "topology"
+	// Privilege works on any host, but would let a compromised source attack the destination.
+	Privilege finding.Kind = "privilege"
+)
+
+const (
+	// KindFinding is the claim of a finding. Place is its kind, Detail its description, and Value a digest of its content.
+	KindFinding = "finding"
+	// KindCurrentChecks is the claim of a guest that a destination up to release 0.7.0 would approve, and then reject.
+	KindCurrentChecks = "current-checks"
+)
+
+// NewFinding returns the claim of a finding. Its acceptance lapses when the description or the content changes.
+// The content may be secret, and is not sent.
+func NewFinding(kind finding.Kind, description, content string) platform.Claim {
+	digest := sha256.Sum256([]byte(description + "\x00" + content))
+	return platform.Claim{Kind: KindFinding, Place: string(kind), Detail: description, Value: fmt.Sprintf("%x", digest)}
+}
+
+// ClaimFinding adds a finding to a guest.
+func ClaimFinding(dom *platform.Domain, kind finding.Kind, description, content string) {
+	addClaim(dom, NewFinding(kind, description, content))
+}
+
+// TooOldForFindings refuses a guest for which NeedsCurrentChecks is true.
+const TooOldForFindings = "its agent is too old to check this guest's settings: upgrade headroom there"
+
+// NeedsCurrentChecks reports whether a guest has claims that a destination must not ignore.
+func NeedsCurrentChecks(need *planner.Need) bool {
+	return slices.ContainsFunc(need.Hardware.Claims, func(c planner.Claim) bool {
+		return c.Kind == KindFinding || c.Kind == KindCurrentChecks
+	})
+}
+
+// DigestFindings returns a text that changes with the findings of a guest; "" if it has none.
+func DigestFindings(dom *platform.Domain) string {
+	var digests strings.Builder
+	for _, claim := range dom.Hardware.Claims {
+		if claim.Kind == KindFinding {
+			digests.WriteString(claim.Value)
+		}
+	}
+	return digests.String()
+}

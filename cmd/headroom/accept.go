@@ -1,0 +1,130 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/text/display"
+)
+
+// acceptCmd lists, adds and removes the accepted findings of guests.
+type acceptCmd struct {
+	*env
+	request api.AcceptRequest
+	removes bool
+}
+
+func (c *acceptCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "accept [GUEST FINDING]",
+		Short: "Let a guest migrate despite one finding, or list the accepted findings",
+		Long: `Some refusals depend on what only you know, such as whether a raw QEMU argument works on
+another host. Such a refusal prints this command with the finding's ID. All other checks
+stay in force, and the acceptance lapses when that part of the guest changes.
+
+Each host decides which guests it receives. With an operator certificate the command applies
+to all hosts, unless --on names one. Without a certificate, run it on each destination, and
+on the guest's own host so that the guest can return.`,
+		Example: "  headroom accept\n  headroom accept plex device:mfrggzdfmztwq2lknnwg23tp --reason 'equal GPUs'",
+		Args:    cli.RangeArgs(0, 2),
+		RunE:    func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+	}
+	cmd.Flags().StringVar(&c.request.Reason, "reason", "", "`text` that says why the finding is safe")
+	cmd.Flags().BoolVar(&c.removes, "remove", false, "remove the acceptance")
+	return cmd
+}
+
+func (c *acceptCmd) run(ctx context.Context, args []string) error {
+	switch {
+	case len(args) == 2 && args[1] != "":
+		c.request.Guest = args[0]
+		c.request.Finding = args[1]
+	case len(args) > 0 || c.removes || c.request.Reason != "":
+		return fmt.Errorf("%w: give a guest and a finding, as `headroom doctor GUEST` prints them", cli.ErrUsage)
+	}
+
+	list, err := c.askHosts(ctx)
+	if len(list) == 0 && err != nil {
+		return err
+	}
+
+	result := append([]api.Acceptance{}, list...)
+	return errors.Join(err, c.printResult(result, func(w *tabwriter.Writer) { c.writeAcceptances(w, list) }))
+}
+
+// askHosts returns the answers that it has got, also if some hosts have failed.
+func (c *acceptCmd) askHosts(ctx context.Context) (list []api.Acceptance, failures error) {
+	if !c.isRoaming() {
+		return c.askHost(ctx, c.useClient())
+	}
+
+	replies, err := askEachHost(ctx, c.env, c.askHost)
+	if err != nil {
+		return nil, err
+	}
+
+	var notFound error
+	for _, r := range replies {
+		switch {
+		case r.Err == nil:
+			list = append(list, r.Value...)
+		case !errors.Is(r.Err, api.ErrNotFound):
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.Name, r.Err))
+		case c.removes:
+			notFound = r.Err
+		default:
+			failures = errors.Join(failures, fmt.Errorf("the agent of %s is too old to accept findings: upgrade it", r.Name))
+		}
+	}
+
+	if len(list) == 0 {
+		return nil, cmp.Or(failures, notFound)
+	}
+	return list, failures
+}
+
+func (c *acceptCmd) askHost(ctx context.Context, client *api.Client) ([]api.Acceptance, error) {
+	if c.request.Finding == "" {
+		return client.Acceptances(ctx)
+	}
+
+	change := client.AcceptFinding
+	if c.removes {
+		change = client.RemoveAcceptance
+	}
+	acceptance, err := change(ctx, c.request)
+	if err != nil {
+		return nil, err
+	}
+	return []api.Acceptance{acceptance}, nil
+}
+
+func (c *acceptCmd) writeAcceptances(w *tabwriter.Writer, list []api.Acceptance) {
+	switch {
+	case c.removes:
+		for _, a := range list {
+			cli.WriteRow(w, fmt.Sprintf("Removed the acceptance of %s for %s on %s.", a.Finding, a.Guest, a.Host))
+		}
+	case c.request.Finding != "":
+		for _, a := range list {
+			cli.WriteRow(w, fmt.Sprintf("Accepted for %s on %s: %s.", a.Guest, a.Host, cmp.Or(a.Description, a.Finding+", not seen there yet")))
+		}
+		if !c.isRoaming() {
+			cli.WriteRow(w, "Repeat this on each other host to which the guest may migrate or return.")
+		}
+	case len(list) == 0:
+		cli.WriteRow(w, "No findings are accepted.")
+	default:
+		cli.WriteRow(w, "GUEST", "HOST", "FINDING", "SINCE", "REASON", "DESCRIPTION")
+		for _, a := range list {
+			cli.WriteRow(w, a.Guest, a.Host, a.Finding, display.Minute(a.At), display.OrAbsent(a.Reason), display.OrAbsent(a.Description))
+		}
+	}
+}

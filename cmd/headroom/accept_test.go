@@ -1,0 +1,30 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAcceptancesAreListedAndAudited(t *testing.T) {
+	const id = "device:mfrggzdfmztwq2lknnwg23tp"
+	run := startTwoHosts(t)
+
+	for _, step := range []struct {
+		command, want string
+		fails         bool
+	}{
+		{"accept", "No findings are accepted.", false},
+		{"accept plex", "give a guest and a finding", true},
+		{"accept plex device", "is not the ID", true},
+		{"accept plex " + id + " --reason equal", "Accepted for plex on hv1", false},
+		{"accept", "plex hv1 " + id, false},
+		{"audit", id, false},
+		{"accept --remove plex " + id, "Removed the acceptance", false},
+		{"accept --remove plex " + id, "not found", true},
+	} {
+		out, code := run(step.command)
+		if !strings.Contains(out, step.want) || (code != 0) != step.fails {
+			t.Errorf("headroom %s: exit code %d, %q; want %q", step.command, code, out, step.want)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package proxmox
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"headroom/agent"
+	"headroom/internal/agentless"
+	"headroom/tests/proxmox/judge"
+)
+
+// withNewerFirstNode gives only pve1 a CPU with AVX-512.
+func withNewerFirstNode(t *testing.T, mock http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/nodes/pve1/status") {
+			mock.ServeHTTP(w, r)
+			return
+		}
+
+		recorder := httptest.NewRecorder()
+		mock.ServeHTTP(recorder, r)
+		var reply map[string]map[string]any
+		if err := json.Unmarshal(recorder.Body.Bytes(), &reply); err != nil {
+			t.Error(err)
+		}
+
+		cpu := reply["data"]["cpuinfo"].(map[string]any)
+		cpu["model"] = "Intel(R) Xeon(R) Gold 6430"
+		cpu["flags"] = fmt.Sprint(cpu["flags"], " avx512f avx512bw avx512cd avx512dq avx512vl")
+		_ = json.NewEncoder(w).Encode(reply)
+	})
+}
+
+func assessVMOnNewerNode(t *testing.T, cpuType string) agentless.Result {
+	c := Standalone{Nodes: 3, Version: 9}.buildCluster()
+	g := &guest{vmid: 100, node: "pve1", cores: 2, meanCPU: 0.1, peakCPU: 1, memoryMiB: 1024, usedMiB: 1024, process: &process{pid: c.inventPID()}}
+	g.config = object{"name": "web", "memory": "1024", "cores": 2, "cpu": cpuType}
+	configureDisk(g, &judge.Guest{}, judge.Ceph)
+	c.guests[g.vmid] = g
+	for _, node := range c.nodes {
+		c.hardware[node] = hardware{cores: 32, threads: 64, memoryMiB: 128 << 10}
+	}
+
+	access := agentless.Access{URL: "pve1", Token: token, Transport: directTransport{withNewerFirstNode(t, c.newHandler("pve1"))}}
+	result, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, NoteProgress: func(string) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result
+}
+
+func TestFailoverNeedsABootAndADrainAMigration(t *testing.T) {
+	type verdict struct{ failsOver, drains, isUncertain bool }
+	for cpuType, want := range map[string]verdict{
+		"host":           {failsOver: true},
+		"x86-64-v3":      {failsOver: true, drains: true},
+		"x86-64-v4":      {},
+		"Skylake-Server": {failsOver: true, drains: true, isUncertain: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			result := assessVMOnNewerNode(t, cpuType)
+
+			got := verdict{
+				failsOver:   result.Capacity.Fits,
+				drains:      result.Capacity.Hosts[0].Drain.Empties,
+				isUncertain: strings.Contains(fmt.Sprint(result.Findings.Unknowns), "named CPU types"),
+			}
+			if got != want {
+				t.Errorf("%s: %+v, want %+v", cpuType, got, want)
+			}
+		})
+	}
+}
