@@ -306,7 +306,11 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 	out.addIf(need.MachineType != "" && !slices.Contains(h.MachineTypes, need.MachineType),
 		RefuseMachineType, "needs machine type %s, which the host's QEMU does not have", need.MachineType)
 	out = append(out, need.problemRefusals(RefuseDisk, need.DiskProblems)...)
-	out = append(out, need.problemRefusals(RefuseHardware, need.HardwareProblems)...)
+	if isReported { // a manager may close a host for seconds, which must not begin a long back-off
+		out = append(out, need.problemRefusals(RefuseUnhealthy, need.HardwareProblems)...)
+	} else {
+		out = append(out, need.problemRefusals(RefuseHardware, need.HardwareProblems)...)
+	}
 	out = append(out, h.numaRefusals(need)...)
 	out = append(out, hostRuleRefusals(need.Pin, need.Hosts, h.location())...)
 	if !need.Forced {
