@@ -2,6 +2,7 @@ package agent
 
 import (
 	"headroom/agent/internal/cluster/cephstate"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power/machine"
 )
@@ -14,6 +15,9 @@ func (a *Agent) newShutdownJudge() *shutdown.Judge {
 	}
 	if provider, ok := a.driver.(cephstate.Provider); ok && provider.CephSource() != nil {
 		options.CephSources = append(options.CephSources, provider.CephSource())
+	}
+	if lister, ok := a.driver.(driver.TaskLister); ok {
+		options.ListTasks = lister.ListTasks
 	}
 	if host, isReal := a.opts.Switch.(*machine.Machine); isReal {
 		options.ListServers = host.ListStorageServers

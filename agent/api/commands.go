@@ -72,6 +72,8 @@ type QuorumCheck struct {
 	Checked bool `json:"checked"`
 	// Risk says why the host must not go offline; empty: it may.
 	Risk string `json:"risk,omitempty"`
+	// IsHarmless is true if guests keep running in spite of Risk, because nothing resets a host that has no quorum.
+	IsHarmless bool `json:"harmless,omitempty"`
 	// LacksArbiter is true if the host does not get the vote of the cluster's QDevice, on which its peers may count.
 	LacksArbiter bool `json:"lacks_arbiter,omitempty"`
 }

@@ -5479,6 +5479,9 @@ components:
         risk:
           description: 'risk says why the host must not go offline; empty: it may.'
           type: string
+        harmless:
+          description: harmless is true if guests keep running in spite of risk, because nothing resets a host that has no quorum.
+          type: boolean
         lacks_arbiter:
           description: lacks_arbiter is true if the host does not get the vote of the cluster's QDevice, on which its peers may count.
           type: boolean
@@ -6089,6 +6092,9 @@ components:
     ShutdownObstacle:
       description: ShutdownObstacle is one reason for a host to stay online.
       properties:
+        id:
+          description: ID is what --accept takes, such as "ceph-pool:scratch". Running guests have none, and agents up to 0.7.0 give none.
+          type: string
         cause:
           enum:
           - guests
@@ -6097,7 +6103,7 @@ components:
           - platform
           type: string
         risk:
-          description: risk is "harmful" if guests are known to suffer, "degraded" if the cluster lacks its usual redundancy, and "unknown" if the agent has no means to find out.
+          description: risk is "harmful" if guests are known to suffer or a check has got no answer, "degraded" if the cluster lacks its usual redundancy, and "unknown" if the agent has no means to find out.
           enum:
           - harmful
           - degraded
@@ -6106,6 +6112,12 @@ components:
         text:
           type: string
         remedy:
+          type: string
+        blocking:
+          description: blocking is true if an obstacle of unknown risk also stops `drain --wait`, as a server with connected clients does.
+          type: boolean
+        accept_if:
+          description: 'accept_if is what an operator must know to accept the obstacle; empty: accepting it is not advised.'
           type: string
       required:
       - cause

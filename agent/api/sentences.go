@@ -207,7 +207,7 @@ func (p DrainPlan) Explain() (sentences []string) {
 		sentences = append(sentences, "No VM would leave at the moment: "+why+".")
 	}
 	if p.Shutdown != nil {
-		return slices.Concat(sentences, p.Shutdown.Without(NeededByGuests).Explain(), p.Notes)
+		return slices.Concat(sentences, p.Shutdown.withoutRunningGuests().Explain(), p.Notes)
 	}
 	return slices.Concat(sentences, p.Quorum.Explain(), p.Notes)
 }
@@ -243,6 +243,9 @@ func (p DrainPlan) describeRepair() string {
 func (q QuorumCheck) Explain() (sentences []string) {
 	if q.Risk == "" {
 		return nil
+	}
+	if q.IsHarmless {
+		return []string{"Warning: " + q.Risk + harmlessQuorumLoss + "."}
 	}
 	return []string{"Warning: " + q.Risk + ". Bring more voters online before you reboot it: without a quorum, HA may reset the other hosts."}
 }

@@ -6,6 +6,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
 )
 
 // ShutdownVerdict says whether a host may go offline now. Without obstacles it may.
@@ -17,13 +20,22 @@ type ShutdownVerdict struct {
 
 // ShutdownObstacle is one reason for a host to stay online.
 type ShutdownObstacle struct {
+	// ID is what --accept takes, such as "ceph-pool:scratch". Running guests have none, and agents up to 0.7.0 give none.
+	ID    finding.ID    `json:"id,omitempty"`
 	Cause ShutdownCause `json:"cause" schema:"enum: [guests, quorum, storage, platform]"`
-	// Risk is "harmful" if guests are known to suffer, "degraded" if the cluster lacks its usual redundancy,
-	// and "unknown" if the agent has no means to find out.
+	// Risk is "harmful" if guests are known to suffer or a check has got no answer, "degraded" if the cluster lacks its usual
+	// redundancy, and "unknown" if the agent has no means to find out.
 	Risk   ShutdownRisk `json:"risk" schema:"enum: [harmful, degraded, unknown]"`
 	Text   string       `json:"text"`
 	Remedy string       `json:"remedy,omitempty"`
+	// IsBlocking is true if an obstacle of unknown risk also stops `drain --wait`, as a server with connected clients does.
+	IsBlocking bool `json:"blocking,omitempty"`
+	// AcceptIf is what an operator must know to accept the obstacle; empty: accepting it is not advised.
+	AcceptIf string `json:"accept_if,omitempty"`
 }
+
+// ForbidsShutdown reports whether the obstacle stops every command that precedes a reboot, unless it is overridden.
+func (o ShutdownObstacle) ForbidsShutdown() bool { return o.Risk == ShutdownHarmful || o.IsBlocking }
 
 // ShutdownCause is what depends on a host.
 type ShutdownCause string
@@ -64,14 +76,26 @@ func (v ShutdownVerdict) Without(causes ...ShutdownCause) ShutdownVerdict {
 // Explain returns a warning for each obstacle.
 func (v ShutdownVerdict) Explain() (sentences []string) {
 	for _, o := range v.Obstacles {
-		if o.Risk == ShutdownHarmful {
+		switch {
+		case o.ForbidsShutdown():
 			sentences = append(sentences, "Warning: do not reboot this host now, because "+o.String()+".")
-		} else {
+		case o.Risk == ShutdownDegraded && o.ID != "":
+			sentences = append(sentences, "Warning: "+o.Text+".")
+		default:
 			sentences = append(sentences, "Warning: a reboot may not be safe, because "+o.String()+".")
 		}
 	}
 	return sentences
 }
+
+// withoutRunningGuests keeps the tasks, which a drain does not move.
+func (v ShutdownVerdict) withoutRunningGuests() ShutdownVerdict {
+	isGuest := func(o ShutdownObstacle) bool { return o.Cause == NeededByGuests && o.ID.Kind() != reboot.Task }
+	v.Obstacles = slices.DeleteFunc(slices.Clone(v.Obstacles), isGuest)
+	return v
+}
+
+const harmlessQuorumLoss = "; without a quorum, guests keep running, but cannot be started, changed or backed up"
 
 // AsVerdict returns the part of a verdict that concerns the quorum. Agents of earlier releases know no more.
 func (q QuorumCheck) AsVerdict() ShutdownVerdict {
@@ -79,6 +103,10 @@ func (q QuorumCheck) AsVerdict() ShutdownVerdict {
 		return ShutdownVerdict{}
 	}
 	obstacle := ShutdownObstacle{Cause: NeededByQuorum, Risk: ShutdownHarmful, Text: q.Risk, Remedy: "bring more voters online"}
+	if q.IsHarmless {
+		obstacle.Risk = ShutdownDegraded
+		obstacle.Text += harmlessQuorumLoss
+	}
 	return ShutdownVerdict{Obstacles: []ShutdownObstacle{obstacle}}
 }
 

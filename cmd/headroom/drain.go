@@ -29,9 +29,9 @@ type drainCmd struct {
 	lasts   time.Duration
 	at      momentValue
 
-	ignoreQuorum, ignoreStorage bool
-	leavesToHA                  bool
-	handover                    handoverCheck
+	overrides  rolling.Overrides
+	leavesToHA bool
+	handover   handoverCheck
 }
 
 const drainLong = `Move all VMs away from this host, for maintenance. The host accepts no VM until
@@ -66,9 +66,10 @@ or after --timeout. Unless you give that flag, only time without progress counts
 Empty means that no guest runs, and with --offline that none is left. Guests that the drain
 does not move are listed with what to do about them.
 
-With --wait the exit code is also 5 if a reboot of the empty host is known to harm guests:
-the quorum needs its vote, or Ceph would stop serving I/O. Other risks, such as an NFS server
-on the host, are warnings. --dry-run shows both as warnings.
+With --wait it also waits for tasks on guests and their disks, such as a backup or a restore.
+The exit code is 5 if a reboot of the empty host would do harm: HA needs its vote, Ceph needs
+its daemons or does not answer, or clients are connected to storage that it serves. If only
+you can know whether that matters, the refusal has an ID for --accept. --dry-run only warns.
 
 Some guests can only be moved by the maintenance mode of an HA manager, because of its own
 rules. With --leave-to-ha, --wait and --dry-run succeed if only those are left, and the hosts
@@ -87,8 +88,7 @@ func (c *drainCmd) newCommand() *cobra.Command {
 	addDrainFlags(cmd.Flags(), &c.request)
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
 	cmd.Flags().BoolVar(&c.leavesToHA, "leave-to-ha", false, "succeed when only guests are left that HA's maintenance mode can move safely")
-	cmd.Flags().BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "let --wait succeed although the quorum seems to need the host's vote")
-	cmd.Flags().BoolVar(&c.ignoreStorage, "ignore-storage", false, "let --wait succeed although guests depend on storage that the host serves")
+	addOverrideFlags(cmd.Flags(), &c.overrides)
 	cli.AddDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait; the host stays drained")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "show the plan without migrating anything")
 	cli.AddDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "expected duration of the maintenance; --dry-run also suggests the best time within a week")
@@ -113,14 +113,22 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		return fmt.Errorf("%w: --dry-run cannot be combined with --wait", cli.ErrUsage)
 	case c.leavesToHA && !c.dryRun && !c.wait:
 		return fmt.Errorf("%w: --leave-to-ha needs --wait or --dry-run", cli.ErrUsage)
+	case len(c.overrides.Accepted) > 0 && !c.dryRun && !c.wait:
+		return fmt.Errorf("%w: --accept needs --wait or --dry-run", cli.ErrUsage)
 	case c.dryRun:
 		return c.showPlan(cmd.Context(), r)
+	}
+
+	if err := c.noteBaseline(cmd.Context()); err != nil {
+		return err
 	}
 	d, err := c.useClient().OrderDrain(cmd.Context(), r)
 	if d.Warning != "" {
 		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
 	}
-	writeNotes(c.errOut, d.Quorum.Explain())
+	if !c.wait || !d.Quorum.IsHarmless { // else the verdict says the same
+		writeNotes(c.errOut, d.Quorum.Explain())
+	}
 	c.handover = handoverCheck{client: c.useClient(), request: c.request}
 	log := &drainLog{env: c.env, states: map[string]string{}}
 	if err == nil && c.wait {
@@ -179,10 +187,10 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context, log *drainLog, isTimeoutF
 		if c.leavesToHA && !d.Done() {
 			return c.handover.isReady(ctx, &d)
 		}
-		return d.Done(), nil
+		return d.Done() && !c.pauseForTasks(ctx, log, &d), nil
 	})
 	if err != nil && errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, drainLine(d, c.findTarget()))
+		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, cmp.Or(c.describeTasks(&d), drainLine(d, c.findTarget())))
 	}
 	return d, err
 }

@@ -5,6 +5,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
+	"headroom/internal/rolling"
 )
 
 // addDrainFlags adds the flags that drain and maintain share.
@@ -17,3 +20,25 @@ func addDrainFlags(flags *pflag.FlagSet, r *api.DrainRequest) {
 	cli.AddMilliseconds(flags, &r.MaxDowntimeMS, "max-downtime", "maximum downtime of a busy VM")
 	flags.BoolVar(&r.Force, "force", false, "fill other hosts to their limit, and suspend anti-affinity until the VMs return")
 }
+
+// addOverrideFlags adds the exceptions from the verdict before a reboot.
+func addOverrideFlags(flags *pflag.FlagSet, o *rolling.Overrides) {
+	flags.Var((*acceptedValue)(&o.Accepted), "accept", "accept the one obstacle to a reboot with this `ID`, such as ceph-pool:scratch; may be repeated")
+	flags.BoolVar(&o.IgnoresQuorum, "ignore-quorum", false, "accept all obstacles of the quorum that exist at the start; prefer --accept")
+	flags.BoolVar(&o.IgnoresStorage, "ignore-storage", false, "accept all obstacles of storage that exist at the start; prefer --accept")
+}
+
+// acceptedValue is the pflag.Value of --accept.
+type acceptedValue []finding.ID
+
+func (v *acceptedValue) Set(text string) error {
+	id, err := reboot.ParseID(text)
+	if err == nil {
+		*v = append(*v, id)
+	}
+	return err
+}
+
+func (*acceptedValue) String() string { return "" }
+
+func (*acceptedValue) Type() string { return "stringArray" }

@@ -41,6 +41,15 @@ func (l *drainLog) writeChanges(ctx context.Context, d api.Drain) {
 	}
 }
 
+// writeOnce prints a line, unless only a countdown has changed since the last one.
+func (l *drainLog) writeOnce(line string) {
+	stable := countdownPattern.ReplaceAllString(line, "")
+	if stable != l.lastLine {
+		l.lastLine = stable
+		cli.WriteRow(l.errOut, line)
+	}
+}
+
 func (l *drainLog) writeMigrations(ctx context.Context, since *time.Time) {
 	if since == nil {
 		return

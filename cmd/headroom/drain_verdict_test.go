@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"headroom/cmd/headroom/internal/cli"
@@ -15,29 +16,42 @@ func TestDrainWaitFailsOnlyForKnownHarm(t *testing.T) {
 	verdict := func(cause, risk string) string {
 		return fmt.Sprintf(`"shutdown":{"obstacles":[{"cause":%q,"risk":%q,"text":"it is needed"}]}`, cause, risk)
 	}
+	const export = `"shutdown":{"obstacles":[{"id":"export:/a b","cause":"storage","risk":"unknown","blocking":true,"accept_if":"unused"}]}`
+	const pool = `"shutdown":{"obstacles":[{"id":"ceph-pool:a","cause":"storage","risk":"harmful","accept_if":"unused"}]}`
+	const task = `"shutdown":{"obstacles":[{"id":"task:7","cause":"guests","risk":"harmful","text":"a backup is running"}]}`
+	const clear = `"shutdown":{"obstacles":[]}`
 	for _, c := range []struct {
-		reply, flags, says string
+		reply, flags, says string // a reply "A|B" is A at first, and then B
 		code               int
 	}{
 		{verdict("quorum", "harmful"), "--ignore-storage", "--ignore-quorum", 5},
 		{verdict("quorum", "harmful"), "--ignore-quorum", "drained and empty", 0},
-		{verdict("storage", "harmful"), "--ignore-quorum", "--ignore-storage", 5},
+		{verdict("storage", "harmful"), "--ignore-quorum", "it is needed", 5},
 		{verdict("storage", "harmful"), "--ignore-storage", "drained and empty", 0},
 		{verdict("guests", "harmful"), "--ignore-storage --ignore-quorum", "it is needed", 5},
 		{verdict("storage", "degraded"), "", "may not be safe, because it is needed", 0},
 		{verdict("storage", "unknown"), "", "may not be safe, because it is needed", 0},
 		{`"quorum":{"checked":true,"risk":"it is needed"}`, "", "--ignore-quorum", 5},
 		{`"quorum":{"checked":true}`, "", "too old", 0},
+		{export, "", "--accept 'export:/a b' if unused", 5},
+		{pool, "--accept ceph-pool:a", "drained and empty", 0},
+		{pool, "--accept ceph-pool:b", "--accept ceph-pool:a", 5},
+		{pool, "--accept ceph-pool", "copy the ID", 2},
+		{clear + "|" + pool, "--ignore-storage", "new since the start", 5},
+		{task, "--timeout 1s", "after 1s: a backup is running", 5},
+		{task + "|" + clear, "", "waiting: a backup is running", 0},
 	} {
 		socket := filepath.Join(t.TempDir(), "s")
 		listener, err := net.Listen("unix", socket)
 		if err != nil {
 			t.Fatal(err)
 		}
+		replies := strings.Split(c.reply, "|")
+		var asked atomic.Int32
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			fields := `"draining":true,"known":true`
 			if r.URL.Query().Has("shutdown") {
-				fields += "," + c.reply
+				fields += "," + replies[min(int(asked.Add(1)), len(replies))-1]
 			}
 			fmt.Fprint(w, "{"+fields+"}")
 		})}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -40,7 +41,7 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 	} else if leaving := writeDrainMigrations(w, p); leaving > 0 {
 		writeDrainWindows(w, p, r)
 	}
-	for _, sentence := range p.Explain() {
+	for _, sentence := range c.applyOverrides(*p).Explain() {
 		cli.WriteRow(w, sentence)
 	}
 	if lines := describeOtherGuests(p.Others); len(lines) > 0 {
@@ -104,17 +105,14 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	last := ""
+	log := &drainLog{env: c.env}
 	err = poll(ctx, func() (done bool, err error) {
 		r, err = c.useClient().Return(ctx)
 		for _, vm := range r.VMs {
 			if vm.State != api.ReturnWaits && vm.State != api.ReturnMoves {
 				continue
 			}
-			if line := joinNotes(vm.Name+" "+string(vm.State), vm.Reason); line != last {
-				last = line
-				cli.WriteRow(c.errOut, line)
-			}
+			log.writeOnce(joinNotes(vm.Name+" "+string(vm.State), vm.Reason))
 			break
 		}
 		return !r.Running, err
@@ -133,6 +131,9 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 		cli.WriteRow(w, "VM", "FROM", "STATE", "WHY")
 		for _, vm := range r.VMs {
 			cli.WriteRow(w, vm.Name, vm.Host, string(vm.State), display.OrAbsent(vm.Reason))
+		}
+		if c.remoteAccess == nil && slices.ContainsFunc(r.VMs, func(vm api.ReturningVM) bool { return vm.State == api.ReturnAdvised }) {
+			cli.WriteRow(w, "Warning: the advised VMs have not returned. Run `headroom undrain --return --on HOST` where you have an operator certificate.")
 		}
 	})
 }

@@ -26,7 +26,7 @@ type maintainCmd struct {
 	request                              api.DrainRequest
 	exec, check, isNeeded, before, after []string
 	skipped, allowedStopped              []string
-	ignoreQuorum, ignoreStorage          bool
+	overrides                            rolling.Overrides
 	noReboot, dryRun, abort              bool
 	lasts, timeout, rebootWait           time.Duration
 	until                                momentValue
@@ -43,9 +43,10 @@ They must be safe to repeat. The machine that conducts the run is never rebooted
 If a flag is given several times, its commands run in that order, until one fails.
 
 The run waits while a host is down or has another drain, while the cluster has a critical
-problem or a new warning that the run's drain did not cause, while the quorum needs the host's
-vote, while the host is part of a Ceph cluster that is degraded or needs it, and while --check
-fails. A host that serves storage whose state is unknown needs --check or --ignore-storage.
+problem or a new warning that the run's drain did not cause, while a task works on the host's
+guests, while HA needs its vote, while Ceph needs it or does not answer, and while --check
+fails. After each host it waits until Ceph has recovered. Storage whose users or state are
+unknown needs --accept or --check.
 A failed command, a VM that no longer runs, or a timeout stops the run with exit code 5, and
 the host stays drained.
 
@@ -70,8 +71,7 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 	f.BoolVar(&c.noReboot, "no-reboot", false, "the command never reboots a host, so skip --reboot-wait")
 	cli.AddDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait,
 		"time after the command in which a reboot may begin that systemd has not scheduled")
-	f.BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "maintain a host although the quorum seems to need its vote, as with corosync's two_node")
-	f.BoolVar(&c.ignoreStorage, "ignore-storage", false, "maintain a host although guests may depend on storage that it serves")
+	addOverrideFlags(f, &c.overrides)
 	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be a pattern such as 'ci-*', and be repeated")
 	f.StringSliceVar(&c.skipped, "skip", nil, "neither maintain this `host` nor wait for it; may be repeated")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the order, migrations, duration, obstacles and best start time; runs only --if and --check")
@@ -148,8 +148,9 @@ func (c *maintainCmd) newConductor(hosts []string, store *rolling.FileStore) *ro
 	options := rolling.Options{
 		Hosts: hosts, Skipped: c.skipped, Reboots: !c.noReboot, IsLocal: isThisMachine, Drain: c.request, Timeout: c.timeout, Until: c.until.Time,
 		Update: shell.Command(c.exec...), Check: shell.Command(c.check...), IsNeeded: shell.Question(c.isNeeded...),
-		RebootWait: c.rebootWait, HasQuorum: agent.HasQuorum, IgnoresQuorum: c.ignoreQuorum, AllowedStopped: c.allowedStopped,
-		Before: shell.Command(c.before...), After: shell.Command(c.after...), IgnoresStorage: c.ignoreStorage,
+		RebootWait: c.rebootWait, HasQuorum: agent.HasQuorum, AllowedStopped: c.allowedStopped,
+		Before: shell.Command(c.before...), After: shell.Command(c.after...),
+		Accepted: c.overrides.Accepted, IgnoresQuorum: c.overrides.IgnoresQuorum, IgnoresStorage: c.overrides.IgnoresStorage,
 	}
 	options.Drain.ForS = c.lasts.Seconds()
 	return &rolling.Conductor{Options: options, Client: c.useClient(), Store: store, Report: func(host, text string) {

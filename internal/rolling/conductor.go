@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"headroom/agent/api"
@@ -26,6 +27,8 @@ type Conductor struct {
 	members   []api.Member // in natural order
 	lease     lease
 	startedAt time.Time
+	// baselineMu guards Record.Baseline while several hosts are checked at once.
+	baselineMu sync.Mutex
 }
 
 // Result is the end of a run.
@@ -167,12 +170,16 @@ func (c *Conductor) openRecord(ctx context.Context) (err error) {
 		c.record = &Record{ID: newID()}
 	}
 	c.record.Hosts = chosen
+	c.record.Baseline, c.record.IsBaselineFinal = nil, false
 	c.record.Warnings, err = c.listProblemKeys(ctx)
 	return err
 }
 
 func (c *Conductor) setStage(h *HostRecord, stage api.RollingStage) error {
 	h.Stage = stage
+	if h.hasEnded() && len(h.VMs) > 0 {
+		h.Residents = c.record.listResidents(h)
+	}
 	if !h.isUnderWay() {
 		h.VMs = nil
 	}

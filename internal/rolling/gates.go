@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
 )
 
 // ProblemKey identifies a problem of the cluster.
@@ -114,8 +116,11 @@ func (c *Conductor) checkStaysOnline(peer *api.Status) error {
 		return fmt.Errorf("%w: wait for it, or cancel it there", err)
 	}
 	if peer.Drain.Quorum.LacksArbiter {
-		obstacle := api.ShutdownObstacle{Cause: api.NeededByQuorum, Risk: api.ShutdownHarmful,
+		obstacle := api.ShutdownObstacle{ID: finding.ID(reboot.QuorumOutage), Cause: api.NeededByQuorum, Risk: api.ShutdownHarmful,
 			Text: peer.HostName + " does not get the QDevice's vote", Remedy: "repair corosync-qdevice there"}
+		if peer.Drain.Quorum.IsHarmless {
+			obstacle.Risk = api.ShutdownDegraded
+		}
 		return c.enforceVerdict(api.ShutdownVerdict{Obstacles: []api.ShutdownObstacle{obstacle}})
 	}
 	return nil

@@ -79,8 +79,8 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 				return errors.New(strings.Join(obstacles, "; "))
 			}
 		}
-		if c.isStorageUnchecked(&plan) {
-			c.report(h.Name, olderAgentNote)
+		for _, warning := range c.listWarnings(&plan) {
+			c.report(h.Name, warning)
 		}
 		c.reportBackupLosses(h, &plan)
 		h.Staying = staying
@@ -169,6 +169,7 @@ func (c *Conductor) drainAndUpdate(ctx context.Context, h *HostRecord) (api.Roll
 	if err != nil {
 		return "", err
 	}
+	c.record.IsBaselineFinal = true // a run that an earlier release has begun had no baseline
 	h.UpdatedAt = time.Now()
 	if err := c.setStage(h, api.StageUpdating); err != nil {
 		return "", err
@@ -225,11 +226,11 @@ func (c *Conductor) awaitOtherReturns(ctx context.Context, h *HostRecord) {
 	changedAt := time.Now()
 	_ = c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { // they may also run elsewhere
 		running, _ := listRunningVMs(ctx, c.clientOf(h.Name)) // without a list, all are away
-		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool {
+		away := slices.DeleteFunc(c.record.listResidents(h), func(vm VMRecord) bool {
 			isNamedByReturn := len(h.Away) > 0 && !vm.isIn(h.Staying)
 			return vm.isAmong(running) || vm.matchesAny(c.AllowedStopped) || isNamedByReturn
 		})
-		h.Strays = slices.DeleteFunc(slices.Clone(away), func(vm VMRecord) bool { return c.record.findHome(vm) != h.Name })
+		h.Strays = away
 		if progress.HasAdvanced(ctx, len(away)) {
 			changedAt = time.Now()
 		}

@@ -32,7 +32,7 @@ func TestOlderAgentsHaveOneVoteEach(t *testing.T) {
 		"three hosts":        {3, Options{HasQuorum: hasQuorum}, false},
 		"three, one skipped": {3, Options{HasQuorum: hasQuorum, Skipped: []string{"hv2"}}, true},
 	} {
-		conductor := Conductor{Options: c.options, Client: client}
+		conductor := Conductor{record: &Record{}, Options: c.options, Client: client}
 		for i := range c.hosts {
 			conductor.members = append(conductor.members, api.Member{Name: fmt.Sprint("hv", i)})
 		}

@@ -80,6 +80,8 @@ func (c *Conductor) checkAllHosts(ctx context.Context) error {
 	if obstacles := plan.ListObstacles(); len(obstacles) > 0 {
 		return newStop(Blocked, "nothing was changed, because of these obstacles:\n  %s", strings.Join(obstacles, "\n  "))
 	}
+
+	c.record.IsBaselineFinal = true
 	return nil
 }
 
@@ -135,9 +137,7 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 		h.Staying, err = c.listStaying(ctx, h, &plan.drain)
 		plan.addObstacle(err)
 		plan.addObstacle(c.checkBeforeDrain(ctx, h, &plan.drain))
-		if c.isStorageUnchecked(&plan.drain) {
-			plan.Note = olderAgentNote
-		}
+		plan.Note = strings.Join(c.listWarnings(&plan.drain), "; ")
 	}
 	plan.Migrations = append(plan.Migrations, plan.drain.Moves...)
 	plan.TakesS = c.estimate(plan.drain.TakesS).Seconds()

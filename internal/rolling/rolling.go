@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/finding"
 )
 
 // Command is one of the operator's commands, for one host. A nil Command is not run.
@@ -42,10 +43,9 @@ type Options struct {
 	// within RebootWait after Update; 0: DefaultRebootWait.
 	Reboots    bool
 	RebootWait time.Duration
-	// IgnoresQuorum lets a host go offline although the platform's quorum seems to need its vote.
-	IgnoresQuorum bool
-	// IgnoresStorage lets it go offline whatever the state of the storage is that it serves.
-	IgnoresStorage bool
+	// Accepted, IgnoresQuorum and IgnoresStorage are those of Overrides.
+	Accepted                      []finding.ID
+	IgnoresQuorum, IgnoresStorage bool
 	// HasQuorum answers for an agent that is too old to check the quorum itself; nil: no platform has one.
 	HasQuorum func(platform string) bool
 	// AllowedStopped are the names, IDs or shell patterns of VMs that need not run any more.
@@ -66,6 +66,9 @@ type Record struct {
 	Hosts   []HostRecord `json:"hosts"`
 	// Warnings are the problems that the cluster had before the run.
 	Warnings []ProblemKey `json:"warnings,omitempty"`
+	// Baseline has the obstacles of all hosts before the run. Until IsBaselineFinal, each verdict adds to it.
+	Baseline        Baseline `json:"baseline,omitempty"`
+	IsBaselineFinal bool     `json:"baseline_final,omitempty"`
 	// LongestUpdate is the longest time from the start of Options.Update until the recovery.
 	LongestUpdate time.Duration `json:"longest_update_ns,omitempty"`
 }
@@ -84,6 +87,8 @@ type HostRecord struct {
 	// VMs have run on it during its drain, and must still run somewhere. Staying are the names of those that cannot leave.
 	VMs     []VMRecord `json:"vms,omitempty"`
 	Staying []string   `json:"staying,omitempty"`
+	// Residents replace VMs when the host has ended. They are those whose first host it was.
+	Residents []VMRecord `json:"residents,omitempty"`
 	// Away says of each VM that has not returned why it has not.
 	Away []string `json:"away,omitempty"`
 	// Strays have left it by other means than its drain, and were not back when the run went on.
@@ -100,14 +105,18 @@ func (h *HostRecord) hasEnded() bool { return h.Stage == api.StageDone || h.Stag
 
 func (h *HostRecord) isUnderWay() bool { return h.Stage != api.StagePending && !h.hasEnded() }
 
-// findHome returns the first host on which the run has seen a VM.
-func (r *Record) findHome(vm VMRecord) string {
-	for _, h := range r.Hosts {
-		if vm.isAmong(h.VMs) {
-			return h.Name
+// listResidents returns those of a host's VMs that the run has seen on no other host before.
+func (r *Record) listResidents(h *HostRecord) []VMRecord {
+	return slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool {
+		isEarlier := true
+		for _, other := range r.Hosts {
+			isEarlier = isEarlier && other.Name != h.Name
+			if vm.isAmong(other.Residents) || isEarlier && vm.isAmong(other.VMs) { // a host that was skipped halfway keeps its VMs
+				return true
+			}
 		}
-	}
-	return ""
+		return false
+	})
 }
 
 func (r *Record) hasBegun() bool {

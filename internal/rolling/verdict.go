@@ -9,45 +9,68 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/names"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
 )
 
-// ListIgnored returns the causes of the obstacles that --ignore-quorum and --ignore-storage override.
-func ListIgnored(ignoresQuorum, ignoresStorage bool) (causes []api.ShutdownCause) {
-	if ignoresQuorum {
-		causes = append(causes, api.NeededByQuorum)
+func (c *Conductor) listOverrides() Overrides {
+	return Overrides{
+		Accepted: c.Accepted, IgnoresQuorum: c.IgnoresQuorum, IgnoresStorage: c.IgnoresStorage,
+		HasCheck: c.Check != nil, Baseline: c.record.Baseline,
 	}
-	if ignoresStorage {
-		causes = append(causes, api.NeededByStorage)
-	}
-	return causes
 }
 
-// DescribeRefusal returns an obstacle with its remedy, and with the flag that overrides it.
-func DescribeRefusal(o api.ShutdownObstacle) string {
-	switch {
-	case o.Cause == api.NeededByQuorum:
-		return o.String() + ", or add --ignore-quorum if you know that the cluster can do without it"
-	case o.Cause != api.NeededByStorage:
-		return o.String()
-	case o.Risk == api.ShutdownUnknown:
-		return o.String() + "; to go on as it is, add --check with a command that tests the storage, or --ignore-storage"
-	}
-	return o.String() + ", or add --ignore-storage to accept that guests' I/O may hang"
-}
-
-// enforceVerdict fails for each obstacle that the operator has not overridden. Options.Check only answers for what is unknown.
+// enforceVerdict fails for each obstacle that is neither harmless nor overridden.
 func (c *Conductor) enforceVerdict(verdict api.ShutdownVerdict) error {
-	var refusals []string
-	for _, o := range verdict.Without(ListIgnored(c.IgnoresQuorum, c.IgnoresStorage)...).Obstacles {
-		if o.Risk != api.ShutdownUnknown || c.Check == nil {
-			refusals = append(refusals, DescribeRefusal(o))
-		}
+	c.baselineMu.Lock()
+	defer c.baselineMu.Unlock()
+	if !c.record.IsBaselineFinal {
+		c.record.Baseline.Add(verdict)
 	}
+
+	return c.refuseUnlessOverridden(slices.DeleteFunc(slices.Clone(verdict.Obstacles), c.isHarmless))
+}
+
+// isHarmless is false for a degradation that is new since the start, which the run may have caused.
+// An older agent, which gives no IDs, also calls Ceph degraded if it does not answer.
+func (c *Conductor) isHarmless(o api.ShutdownObstacle) bool {
+	isExpected := c.record.Baseline.has(o) || o.ID.Kind() == reboot.Quorum
+	return o.Risk == api.ShutdownDegraded && isExpected && (o.ID != "" || o.Cause == api.NeededByQuorum)
+}
+
+func (c *Conductor) refuseUnlessOverridden(obstacles []api.ShutdownObstacle) error {
+	overrides := c.listOverrides()
+	var refusals []string
+	for _, o := range obstacles {
+		if overrides.Covers(o) {
+			continue
+		}
+		refusal := overrides.DescribeRefusal(o)
+		if o.Risk == api.ShutdownUnknown && o.AcceptIf == "" && !o.IsBlocking && !overrides.HasCheck {
+			refusal += orAddCheck
+		}
+		refusals = append(refusals, refusal)
+	}
+
 	if len(refusals) == 0 {
 		return nil
 	}
 	return errors.New(strings.Join(refusals, "; "))
+}
+
+const orAddCheck = ", or add --check with a command that tests the storage"
+
+// listWarnings returns the obstacles with which the run goes on, although the operator has not named them.
+func (c *Conductor) listWarnings(plan *api.DrainPlan) (warnings []string) {
+	if c.isStorageUnchecked(plan) {
+		return []string{olderAgentNote}
+	}
+	for _, o := range cmp.Or(plan.Shutdown, &api.ShutdownVerdict{}).Obstacles {
+		if c.isHarmless(o) || o.ID.Kind() == reboot.Task {
+			warnings = append(warnings, o.Text)
+		}
+	}
+	return warnings
 }
 
 // checkBeforeDrain fails if the host could not go offline even without its guests.
@@ -67,27 +90,45 @@ func (c *Conductor) checkBeforeUpdate(ctx context.Context, h *HostRecord) error 
 	if state.Shutdown == nil {
 		return c.checkOlderAgent(ctx, h, state.Quorum)
 	}
-	h.CephDaemons = state.Shutdown.CephDaemons
+
+	// A repeated update must not forget a daemon that its first attempt has stopped.
+	h.CephDaemons = slices.Concat(h.CephDaemons, state.Shutdown.CephDaemons)
+	slices.Sort(h.CephDaemons)
+	h.CephDaemons = slices.Compact(h.CephDaemons)
 	return c.enforceVerdict(*state.Shutdown)
 }
 
 // checkStorageRecovered keeps Options.After from removing noout, and the run from ending, before Ceph has the host back.
 func (c *Conductor) checkStorageRecovered(ctx context.Context, h *HostRecord) error {
-	if c.IgnoresStorage || len(h.CephDaemons) == 0 {
+	if len(h.CephDaemons) == 0 {
 		return nil
 	}
 	state, err := c.clientOf(h.Name).CheckShutdown(ctx)
 	if err != nil || state.Shutdown == nil {
 		return err
 	}
-	if err := c.enforceVerdict(state.Shutdown.Without(api.NeededByGuests, api.NeededByQuorum)); err != nil {
-		return err
+
+	var obstacles []api.ShutdownObstacle
+	for _, name := range h.CephDaemons {
+		if !slices.Contains(state.Shutdown.CephDaemons, name) {
+			obstacles = append(obstacles, api.ShutdownObstacle{
+				ID: finding.NewID(reboot.CephDown, name), Cause: api.NeededByStorage, Risk: api.ShutdownHarmful,
+				Text: "Ceph does not have " + name + " back", Remedy: "start " + name, AcceptIf: "it is to stay down",
+			})
+		}
 	}
-	isBack := func(name string) bool { return slices.Contains(state.Shutdown.CephDaemons, name) }
-	if missing := slices.DeleteFunc(slices.Clone(h.CephDaemons), isBack); len(missing) > 0 {
-		return fmt.Errorf("its Ceph daemons are not back: start %s, or add --ignore-storage", names.ListFew(missing))
+	for _, o := range state.Shutdown.Obstacles {
+		if delaysRecovery(o) {
+			obstacles = append(obstacles, o)
+		}
 	}
-	return nil
+	return c.refuseUnlessOverridden(obstacles)
+}
+
+// delaysRecovery is false for what would only keep the host from going offline again.
+func delaysRecovery(o api.ShutdownObstacle) bool {
+	isFromOlderAgent := o.ID == "" && o.Cause == api.NeededByStorage
+	return isFromOlderAgent || o.ID.Kind() == reboot.CephRecovery || o.ID.Kind() == reboot.CephUnanswered
 }
 
 // olderAgentNote is shown for a host whose agent gives no verdict.
@@ -125,7 +166,6 @@ func (c *Conductor) checkNoPeerRunsCeph(ctx context.Context, h *HostRecord) erro
 		if err != nil || state.Shutdown == nil || len(state.Shutdown.CephDaemons) == 0 {
 			return nil // the gates name a host that does not answer
 		}
-		return errors.New(DescribeRefusal(api.ShutdownObstacle{Cause: api.NeededByStorage, Risk: api.ShutdownUnknown,
-			Text: m.Name + " runs Ceph, and the agent of " + h.Name + " is too old to ask it", Remedy: "upgrade headroom there first"}))
+		return fmt.Errorf("%s runs Ceph, and the agent of %s is too old to ask it: upgrade headroom there first%s", m.Name, h.Name, orAddCheck)
 	})...)
 }

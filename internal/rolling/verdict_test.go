@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/finding"
 )
 
 // lastCheck is a drained host whose agent reports another state when it is asked for its verdict.
@@ -108,8 +109,8 @@ func TestUpdateNeedsTheVerdict(t *testing.T) {
 		"an older agent":      {func(l *lastCheck) { l.state.Shutdown, l.state.Quorum.Risk = nil, "needed" }, "--ignore-quorum"},
 		"unknown storage":     {func(l *lastCheck) { l.serveStorage(api.ShutdownUnknown) }, "--check"},
 		"checked storage":     {func(l *lastCheck) { l.serveStorage(api.ShutdownUnknown).Check = succeed }, ""},
-		"degraded, but check": {func(l *lastCheck) { l.serveStorage(api.ShutdownDegraded).Check = succeed }, "--ignore-storage"},
-		"needed storage":      {func(l *lastCheck) { l.serveStorage(api.ShutdownHarmful).IgnoresQuorum = true }, "--ignore-storage"},
+		"degraded, but check": {func(l *lastCheck) { l.serveStorage(api.ShutdownDegraded).Check = succeed }, "needed"},
+		"needed storage":      {func(l *lastCheck) { l.serveStorage(api.ShutdownHarmful).IgnoresQuorum = true }, "needed"},
 		"ignored storage":     {func(l *lastCheck) { l.serveStorage(api.ShutdownHarmful).IgnoresStorage = true }, ""},
 	} {
 		l := newLastCheck(t)
@@ -136,12 +137,14 @@ func TestDrainNeedsTheVerdictApartFromGuests(t *testing.T) {
 
 func TestReturnWaitsForCeph(t *testing.T) {
 	for want, change := range map[string]func(*lastCheck){
-		"":            func(*lastCheck) {},
-		"start osd.2": func(l *lastCheck) { l.state.Shutdown.CephDaemons = []string{"osd.1"} },
-		"needed":      func(l *lastCheck) { l.serveStorage(api.ShutdownDegraded) },
+		"":              func(*lastCheck) {},
+		"start osd.2":   func(l *lastCheck) { l.state.Shutdown.CephDaemons = []string{"osd.1"} },
+		"needed":        func(l *lastCheck) { l.serveStorage(api.ShutdownDegraded) },
+		"ceph-recovery": func(l *lastCheck) { l.setFindings("ceph-recovery") },
 	} {
 		l := newLastCheck(t)
 		l.state.Shutdown.CephDaemons = []string{"osd.1", "osd.2"}
+		l.IgnoresStorage = true
 		l.runStep(t, l.drainAndUpdate)
 		change(l)
 		if got := l.runStep(t, l.awaitRecovery); !strings.Contains(got, want) || want == "" && got != "" {
@@ -160,5 +163,48 @@ func TestOlderAgentBesideCephNeedsACheck(t *testing.T) {
 	l.Check = succeed
 	if err := l.checkBeforeDrain(t.Context(), &l.host, &api.DrainPlan{}); err != nil {
 		t.Errorf("with a check: %v", err)
+	}
+}
+
+// setFindings takes IDs of storage's obstacles, separated by spaces.
+func (l *lastCheck) setFindings(ids string) {
+	l.state.Shutdown.Obstacles = nil
+	for id := range strings.FieldsSeq(ids) {
+		o := api.ShutdownObstacle{ID: finding.ID(id), Cause: api.NeededByStorage, Risk: api.ShutdownHarmful, Text: id}
+		if o.ID.Kind() == "ceph-down" || o.ID == "ceph-recovery" {
+			o.Risk = api.ShutdownDegraded
+		}
+		l.state.Shutdown.Obstacles = append(l.state.Shutdown.Obstacles, o)
+	}
+}
+
+func TestOverridesDoNotCoverNewDamage(t *testing.T) {
+	ignore, accept := Options{IgnoresStorage: true}, Options{Accepted: []finding.ID{"ceph-fs:iso"}}
+	for _, c := range []struct {
+		options        Options
+		atStart, later string
+		passes         bool
+	}{
+		{ignore, "ceph-fs:iso", "ceph-fs:iso", true},
+		{ignore, "ceph-outage:osd/vms", "ceph-outage:osd/vms", true},
+		{ignore, "ceph-fs:iso", "ceph-fs:iso ceph-outage:osd/vms", false},
+		{ignore, "", "ceph-unanswered", false},
+		{ignore, "ceph-down:osd.1", "ceph-down:osd.1 ceph-down:osd.2", false},
+		{accept, "", "ceph-fs:iso", true},
+		{accept, "ceph-fs:iso ceph-fs:home", "ceph-fs:iso ceph-fs:home", false},
+		{Options{}, "ceph-down:osd.1", "ceph-down:osd.1", true},
+	} {
+		l := newLastCheck(t)
+		l.IgnoresStorage, l.Accepted = c.options.IgnoresStorage, c.options.Accepted
+		l.setFindings(c.atStart)
+		l.runStep(t, l.drainAndUpdate)
+		if stored, _ := l.Store.Load(); stored != nil { // a continued run takes no new baseline
+			l.record = stored
+		}
+
+		l.setFindings(c.later)
+		if got := l.runStep(t, l.awaitDrainable); (got == "") != c.passes || strings.Contains(got, "add --ignore") {
+			t.Errorf("from %q to %q: %q", c.atStart, c.later, got)
+		}
 	}
 }

@@ -22,8 +22,11 @@ type Tally struct {
 	IsReassigned bool `json:"reassigned,omitempty"`
 }
 
+// ReliesOnTwoNode reports whether one of two hosts keeps the quorum by that option.
+func (t Tally) ReliesOnTwoNode() bool { return t.AcceptsOneOfTwo && t.Expected == 2 }
+
 func (t Tally) losesQuorumWithout(votes int) bool {
-	if t.AcceptsOneOfTwo && t.Expected == 2 {
+	if t.ReliesOnTwoNode() {
 		return false
 	}
 	return t.Cast-votes <= t.Expected/2

@@ -47,6 +47,13 @@
       check_mode: false
       failed_when: false         # it also fails for a warning
 
+    - name: Ask for the obstacles to a reboot
+      ansible.builtin.command: headroom drain --dry-run --json
+      register: verdict_before
+      changed_when: false
+      check_mode: false
+      failed_when: false         # it also fails if a VM would stay
+
 - name: Upgrade the hypervisors host by host
   hosts: hypervisors
   become: true
@@ -57,8 +64,9 @@
     headroom_away: 30m           # how long a host is expected to be away
     headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
     headroom_drain_timeout: ""   # a limit for the whole drain; empty: an hour without progress
-    headroom_ignore_quorum: false   # go on although the quorum seems to need the host's vote
-    headroom_ignore_storage: false  # go on although guests may depend on storage that the host serves
+    headroom_accept: []          # IDs of single obstacles to a reboot, such as ["ceph-pool:scratch"]
+    headroom_ignore_quorum: false   # accept all obstacles of the quorum that exist at the start
+    headroom_ignore_storage: false  # accept all obstacles of storage that exist at the start
     headroom_force: false        # fill hosts to their limit and suspend anti-affinity, as two hosts may need
     headroom_drain_flags: []     # flags that `headroom drain` and `migrate` share, such as [--with-disks, --restart-containers]
     headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) + headroom_drain_flags }}"

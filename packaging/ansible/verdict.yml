@@ -1,15 +1,36 @@
 # The agent's verdict on whether its host may go offline, as in `headroom maintain` (internal/rolling/verdict.go).
 # An older agent only checks the quorum. For one that is too old to count votes, each host has one.
-- name: Wait until guests, quorum and storage can do without this host (see headroom_check, headroom_ignore_quorum, headroom_ignore_storage)
+- name: Wait until guests, tasks, quorum and storage can do without this host (see headroom_accept and headroom_check)
   vars:
     answer: "{{ verdict.stdout | default('{}', true) | from_json }}"
     ignored: >-
       {{ ([] if is_drained | bool and not ansible_check_mode else ['guests']) +
          (['quorum'] if headroom_ignore_quorum | bool else []) + (['storage'] if headroom_ignore_storage | bool else []) }}
+    # The risk and ID of each obstacle that any host had before the upgrade. An older agent gives no IDs.
+    baseline: >-
+      {%- set found = [] -%}
+      {%- for host in ansible_play_hosts_all -%}
+      {%-   set before = hostvars[host].verdict_before.stdout | default('{}', true) | from_json -%}
+      {%-   for o in before.get('shutdown', {}).get('obstacles', []) -%}
+      {%-     set _ = found.append([o.risk, o.get('id', o.get('text', ''))]) -%}
+      {%-   endfor -%}
+      {%- endfor -%}
+      {{ found }}
     obstacles: >-
-      {{ answer.get('shutdown', {}).get('obstacles', []) | rejectattr('cause', 'in', ignored) |
-         rejectattr('risk', 'in', ['unknown'] if headroom_check else []) | list }}
-    absent_daemons: "{{ [] if 'storage' in ignored else awaited_daemons | default([]) | difference(answer.get('shutdown', {}).get('ceph_daemons', [])) }}"
+      {%- set found = [] -%}
+      {%- for o in answer.get('shutdown', {}).get('obstacles', []) if o.get('id') not in headroom_accept -%}
+      {%-   set is_old = [o.risk, o.get('id', o.get('text', ''))] in baseline -%}
+      {%-   set is_overridden = o.cause in ignored or (o.risk == 'unknown' and headroom_check) -%}
+      {%-   set is_harmless = o.risk == 'degraded' and (o.cause == 'quorum' or ('id' in o and awaited_daemons is undefined)) -%}
+      {%-   set matters = awaited_daemons is undefined or o.get('id') in [none, 'ceph-recovery', 'ceph-unanswered'] -%}
+      {%-   if matters and not ((is_old or o.cause == 'guests') and (is_overridden or is_harmless)) -%}
+      {%-     set _ = found.append(o) -%}
+      {%-   endif -%}
+      {%- endfor -%}
+      {{ found }}
+    absent_daemons: >-
+      {{ awaited_daemons | default([]) | difference(answer.get('shutdown', {}).get('ceph_daemons', [])) |
+         map('regex_replace', '^', 'ceph-down:') | difference(headroom_accept) }}
     voters: "{{ members.stdout | from_json }}"
     online: "{{ voters | rejectattr('self') | rejectattr('draining') | selectattr('status', 'eq', 'alive') | list }}"
     has_votes: "{{ (status.stdout | from_json).get('hypervisor', {}).get('driver') in ['proxmox', 'incus'] and voters | length > 1 }}"

@@ -13,6 +13,7 @@ import (
 // The hosts of a lab see each other's processes, but only the second runs Ceph.
 func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	s, ctx := requireSite(t), t.Context()
+	must(t, s.Ceph.CreateImage(ctx, "data", imageMiB))
 	must(t, s.StartAgents(ctx, "advise", cluster.StorageSettings()))
 	must(t, s.IssueCredentials(ctx))
 	t.Cleanup(func() {
@@ -42,7 +43,9 @@ func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	expectOutput(1, drain, "Warning: .*state is unknown.*exit code 0")
 
 	must(t, s.InstallKeys(ctx))
-	expectOutput(1, drain, "would stop serving I/O without osd.0.*--ignore-storage.*exit code 5")
+	expectOutput(1, drain, "would stop serving I/O without mon.a.*pool vms would stop serving I/O without osd.0.*--accept ceph-pool:vms.*exit code 5")
+	expectOutput(1, drain+"--accept ceph-pool:vms", "without mon.a.*exit code 5")
+	expectOutput(1, drain+"--accept ceph-pool:vms --accept ceph-monitors", "drained and empty.*exit code 0")
 	expectOutput(1, drain+"--ignore-storage", "drained and empty.*exit code 0")
 	expectOutput(1, "$1 undrain", "exit code 0")
 	expectOutput(0, maintain+"h1 --check true", "would stop serving I/O.*exit code 5")

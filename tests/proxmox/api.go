@@ -51,6 +51,8 @@ var methods = []method{
 	{"GET /cluster/config/qdevice", "Sys.Audit", (*Cluster).getQDevice},
 	{"GET /cluster/ceph/status", "Sys.Audit", (*Cluster).getCephStatus},
 	{"GET /cluster/ceph/metadata", "Sys.Audit", (*Cluster).getCephMetadata},
+	{"GET /nodes/{node}/ceph/pool", "Sys.Audit", (*Cluster).listCephPools},
+	{"GET /nodes/{node}/ceph/crush", "Sys.Audit", (*Cluster).getCrushMap},
 	{"GET /nodes/{node}/ceph/cmd-safety", "Sys.Audit", (*Cluster).checkCephSafety},
 	{"GET /cluster/options", "", (*Cluster).getOptions},
 	{"GET /cluster/resources", "", (*Cluster).listResources},

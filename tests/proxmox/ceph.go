@@ -1,6 +1,8 @@
 package proxmox
 
-// cephState is that of a Ceph cluster with one OSD on each node, and a pool of size 3.
+import "fmt"
+
+// cephState is that of a Ceph cluster with one OSD on each node, and a pool that tolerates the loss of one.
 type cephState int
 
 const (
@@ -51,4 +53,24 @@ func (c *Cluster) checkCephSafety(r *request) (any, error) {
 		return object{"safe": false, "status": "unsafe to stop osd(s) at this time (33 PGs are or would become offline)"}, nil
 	}
 	return object{"safe": true}, nil
+}
+
+// listCephPools follows lspools (pve-manager, PVE/API2/Ceph/Pool.pm).
+func (c *Cluster) listCephPools(*request) (any, error) {
+	size := min(3, len(c.nodeNames()))
+	return []object{
+		{"pool_name": ".mgr", "size": 3, "min_size": 2, "crush_rule_name": "replicated_rule", "bytes_used": 1 << 20},
+		{"pool_name": "ceph", "size": size, "min_size": size - 1, "crush_rule_name": "replicated_rule", "bytes_used": 1 << 40},
+	}, nil
+}
+
+func (c *Cluster) getCrushMap(*request) (any, error) {
+	var devices, hosts, items string
+	for id, node := range c.nodeNames() {
+		devices += fmt.Sprintf("device %d osd.%[1]d class ssd\n", id)
+		hosts += fmt.Sprintf("host %s {\n\titem osd.%d weight 1.00000\n}\n", node, id)
+		items += fmt.Sprintf("\titem %s weight 1.00000\n", node)
+	}
+	const rule = "rule replicated_rule {\n\tstep take default\n\tstep chooseleaf firstn 0 type host\n\tstep emit\n}\n"
+	return devices + hosts + "root default {\n" + items + "}\n" + rule, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -31,6 +32,10 @@ func (c *Cluster) getHAStatus(r *request) (any, error) {
 	fencing["status"], fencing["armed-state"] = "armed (CRM watchdog active)", "armed"
 	out = append(out, object{"id": "master", "type": "master", "node": "h0", "status": fmt.Sprintf("h0 (%s, %s)", cmp.Or(c.modes["master"], "active"), now)})
 	for _, node := range c.nodeNames() {
+		watchdog := watchdog
+		if c.modes[node] == "idle" {
+			watchdog = strings.Replace(watchdog, "active", "standby", 1)
+		}
 		out = append(out, object{"id": "lrm:" + node, "type": "lrm", "node": node,
 			"status": fmt.Sprintf("%s (%s, %s%s)", node, cmp.Or(c.modes[node], "active"), watchdog, now)})
 	}

@@ -125,3 +125,19 @@ func runPlaybook(t *testing.T, hosts, variables string, environment ...string) (
 	}
 	return strings.ReplaceAll(strings.TrimSpace(string(log)), "\n", ", "), runErr
 }
+
+// An obstacle appears once the first of two hosts is back.
+func TestPlaybookOverridesAreNarrow(t *testing.T) {
+	require.Asked(t, require.Ansible)
+	const later = `LATER_STATUS="shutdown":{"obstacles":[{"id":"ceph-pool:a","cause":"storage","risk":"harmful"}]},`
+	for variables, passes := range map[string]bool{
+		"headroom_ignore_storage=true":          false,
+		`headroom_accept="{{['ceph-pool:b']}}"`: false,
+		`headroom_accept="{{['ceph-pool:a']}}"`: true,
+	} {
+		got, err := runPlaybook(t, "pve[1:2]", "headroom_ha_maintenance=false "+variables, "FITS=true", later)
+		if !strings.HasPrefix(got, "drain --wait, undrain --return") || (err == nil) != passes {
+			t.Errorf("%s: ran %q: %v", variables, got, err)
+		}
+	}
+}

@@ -16,8 +16,9 @@ import (
 // player is the operator of a random cluster.
 type player struct {
 	*simulation
-	random *rand.Rand
-	judge  *judge.Judge // guarded by Cluster.mu
+	random    *rand.Rand
+	judge     *judge.Judge // guarded by Cluster.mu
+	colleague colleague
 }
 
 // PlayRandom draws a cluster, and plays a drain, the guide's maintenance, a plan and mode auto on it. The trace gets
@@ -33,6 +34,8 @@ func PlayRandom(t *testing.T, seed uint64, trace io.Writer) *judge.Judge {
 			p.trace("%+v", *g)
 		}
 		s.buildSite(j.Site)
+		p.colleague = colleague{Cluster: s.Cluster, random: rand.New(rand.NewPCG(seed, 1)), storage: j.Storage}
+		p.colleague.addShutOffGuests()
 		s.onArrival = func(g *guest, to string) {
 			p.trace("%s goes from %s to %s", g.name(), g.node, to)
 			j.CheckMigration(g.vmid, to)
@@ -122,12 +125,12 @@ func (p *player) endActivity() {
 	p.change(func() {
 		for _, run := range p.backupRuns {
 			for _, vmid := range run.missed {
-				p.judge.Report(judge.BackupLost, "%s was taken out of the running backup of %s", p.judge.FindGuest(vmid).Name, run.task.node)
+				p.judge.Report(judge.BackupLost, "guest %d was taken out of the running backup of %s", vmid, run.task.node)
 			}
 		}
 		p.backupRuns = nil
 		for _, g := range p.listAll() {
-			if g.process == nil {
+			if g.process == nil && g.vmid < firstShutOffID {
 				p.judge.Report(judge.LeftBehind, "%s no longer runs", g.name())
 			}
 		}
@@ -149,7 +152,7 @@ func (p *player) askForFailover() {
 func (p *player) playContention() {
 	p.change(func() {
 		node := slices.MaxFunc(p.nodes, func(a, b string) int { return p.countRestedVMs(a) - p.countRestedVMs(b) })
-		guests := slices.DeleteFunc(p.listAll(), func(g *guest) bool { return g.node != node })
+		guests := slices.DeleteFunc(p.listAll(), func(g *guest) bool { return g.node != node || g.process == nil })
 		for _, g := range guests {
 			g.meanCPU = min(1, 1.6*judge.NodeCores/float64(len(guests)*g.cores))
 		}
@@ -170,7 +173,7 @@ func (p *player) playContention() {
 func (p *player) countRestedVMs(node string) (count int) {
 	for _, g := range p.guests {
 		hasMigrated := slices.ContainsFunc(p.tasks, func(t *task) bool { return t.vmid == g.vmid && t.kind == g.migrationTask() })
-		count += toNumber(g.node == node && !hasMigrated)
+		count += toNumber(g.node == node && g.process != nil && !hasMigrated)
 	}
 	return count
 }

@@ -56,21 +56,23 @@ func (p *player) playDrain() {
 	p.trace("the dry run: %+v", plan)
 	promises, output := readDryRun(plan.Moves)
 	p.mayStartBackup(0.2)
+	p.colleague.mayStartTask(node)
 	drain, err := client.OrderDrain(p.ctx, request)
 	p.require(err)
 	p.await(operatorPatience, func() bool {
-		drain, err = client.Drain(p.ctx)
+		drain, err = client.PollShutdown(p.ctx)
 		p.require(err)
-		return drain.Done()
+		return mayReboot(&drain)
 	})
 	status := fmt.Sprintf("%s %s %v", drain.Note, drain.LostVMs, drain.Others)
 	p.trace("the drain is done: %t; %s", drain.Done(), status)
 	output = append(output, status)
 	p.change(func() {
 		p.judge.CheckDryRun(node, promises)
-		p.judge.CheckOutcome(isPossible, drain.Done(), fmt.Sprint(node, " is not empty: ", status))
+		p.judge.CheckOutcome(isPossible, mayReboot(&drain), fmt.Sprint(node, " may not reboot: ", status, drain.Shutdown))
 		if drain.Done() {
 			p.judge.CheckRemaining(node, nil)
+			p.checkNoTaskRuns(node)
 		} else {
 			p.judge.CheckRemaining(node, output)
 		}
@@ -79,6 +81,10 @@ func (p *player) playDrain() {
 	_, err = client.SetDrain(p.ctx, false, "")
 	p.require(err)
 	p.returnGuests(node)
+}
+
+func mayReboot(drain *api.Drain) bool {
+	return drain.Done() && drain.Shutdown != nil && !slices.ContainsFunc(drain.Shutdown.Obstacles, api.ShutdownObstacle.ForbidsShutdown)
 }
 
 func (p *player) checkLossesNamed(output []string) {
@@ -146,9 +152,7 @@ func (m *maintenance) update(_ context.Context, host rolling.Target) error {
 		if host.Name == m.options.Hosts[0] {
 			m.judge.CheckDryRun(host.Name, m.promises)
 		}
-		if slices.ContainsFunc(m.backupRuns, func(run *backupRun) bool { return run.task.node == host.Name && run.current != nil }) {
-			m.judge.Report(judge.BackupLost, "%s was rebooted during its backup", host.Name)
-		}
+		m.checkNoTaskRuns(host.Name)
 	})
 	m.checkLossesNamed(output)
 	m.rebootNode(host.Name)
@@ -179,6 +183,7 @@ func (p *player) playMaintenance() {
 		m.promises, m.output = promises, slices.Concat(m.output, remarks, strings.Split(host.Note, ". "))
 	}
 	p.mayStartBackup(0.3)
+	p.colleague.mayStartTask(nodes[0])
 	result, stop := m.newConductor().Run(p.ctx)
 	p.trace("the run: %+v, %v", result, stop)
 	named := result.Notes

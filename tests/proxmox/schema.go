@@ -30,6 +30,8 @@ var beyondSchema = []string{"GET /cluster/replication", "GET /storage", "GET /no
 var knownParameters = map[string][]string{
 	"GET /cluster/ceph/status":                    {},
 	"GET /cluster/ceph/metadata":                  {},
+	"GET /nodes/{node}/ceph/pool":                 {},
+	"GET /nodes/{node}/ceph/crush":                {},
 	"GET /nodes/{node}/ceph/cmd-safety":           {"service", "id", "action"},
 	"GET /cluster/backup":                         {},
 	"GET /cluster/backup/{id}/included_volumes":   {},

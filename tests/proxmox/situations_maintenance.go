@@ -34,6 +34,16 @@ var maintenanceSituations = []Situation{
 			changeState(func(s *state) { s.ha.requests["h0"] = true }),
 			expectOutput("h0", "drain --wait", "(?s)drained and empty.*<nil>"),
 		)},
+	{Name: "the guide's manual procedure returns all guests in mode advise", guest: underHA, cluster: prefersFirstNode, prepare: hasNeighbour(nil), requests: 2,
+		play: inOrder(
+			expectOutput("h0", "drain --wait --leave-to-ha", "(?s)would move web to h1.*<nil>"),
+			changeState(func(s *state) { s.ha.requests["h0"] = true }),
+			expectOutput("h0", "drain --wait", "(?s)drained and empty.*<nil>"),
+			expectOutput("h0", "undrain", "<nil>"),
+			changeState(func(s *state) { s.ha.requests["h0"] = false }),
+			returnWithCertificate,
+			retryStep(expectOutput("h0", "vms", "(?s)db +running.*web +running|web +running.*db +running")),
+		)},
 	{Name: "HA's return after maintenance is not an operator's", guest: underHA, requests: 1, play: inOrder(
 		migrations,
 		changeState(func(s *state) { s.modes["h0"], s.guests[web].evacuatedFrom = maintenanceMode, "h0" }), // the drain was faster than HA
@@ -51,13 +61,13 @@ var maintenanceSituations = []Situation{
 		)},
 	{Name: "the quorum needs every vote", guest: underHA, play: inOrder(
 		changeState(func(s *state) { s.offline["h2"] = true }),
-		expectMaintenance("(?s)nothing was changed.*quorum.*--ignore-quorum", func(o *rolling.Options) { o.Skipped = []string{"h2"} }),
+		expectMaintenance("(?s)nothing was changed.*quorum.*more voters", func(o *rolling.Options) { o.Skipped = []string{"h2"} }),
 		expectOutput("h0", "drain --dry-run", "Warning: .*lose its quorum"),
-		expectOutput("h1", "drain --wait", "(?s)must not go offline.*quorum.*--ignore-quorum"),
+		expectOutput("h1", "drain --wait", "(?s)must not go offline.*quorum.*more voters"),
 		expectOutput("h1", "drain --wait --ignore-quorum", "(?s)drained and empty.*<nil>"),
 	)},
 	{Name: "Ceph is degraded", cluster: func(s *state) { s.ceph = cephDegraded }, play: inOrder(
-		expectMaintenance("(?s)nothing was changed.*osd.0.*1 osds down.*--ignore-storage", func(*rolling.Options) {}),
+		expectMaintenance("(?s)nothing was changed.*osd.0.*1 osds down.*recovered", func(*rolling.Options) {}),
 		expectOutput("h1", "drain --wait", "(?s)must not go offline.*osd.1"),
 		retryStep(expectOutput("h0", "health", "Ceph is degraded: 1 osds down")),
 		changeState(func(s *state) { s.ceph = cephHealthy }),
@@ -67,6 +77,15 @@ var maintenanceSituations = []Situation{
 		changeState(func(s *state) { s.offline["h2"] = true }),
 		func(ctx context.Context, c *Cluster) error { return c.reboot(ctx, rolling.Target{Name: "h1"}) },
 	)},
+}
+
+func returnWithCertificate(ctx context.Context, c *Cluster) error {
+	if err := c.Agents.IssueCredentials(ctx); err != nil {
+		return err
+	}
+	n := c.Agents.Nodes[0]
+	_, err := n.Host.Exec(ctx, n.Program, "--credentials", c.Agents.Credentials(), "undrain", "--return", "--on", "h0")
+	return err
 }
 
 var isManagersMigration = inOrder(

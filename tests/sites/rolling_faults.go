@@ -188,7 +188,7 @@ func (h *Host) editInfo(edit func(*platform.HostInfo)) {
 // voters is a quorum that has one vote to spare while a voter without an agent is online.
 type voters struct {
 	isOneDown atomic.Bool
-	// isLenient stands for an option that the platform does not show, such as corosync's two_node.
+	// isLenient stands for corosync's option two_node.
 	isLenient bool
 }
 
@@ -203,6 +203,9 @@ func (o *RollingOperator) loseVoter(during *Host) {
 			info.SpareVotes = new(1)
 			if r.votes.isOneDown.Load() {
 				info.SpareVotes = new(0)
+			}
+			if r.votes.isLenient {
+				info.Votes.Cast, info.Votes.Expected, info.Votes.AcceptsOneOfTwo = 2, 2, true
 			}
 		})
 	}

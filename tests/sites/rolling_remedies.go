@@ -49,8 +49,8 @@ func (o *RollingOperator) followRemedy(stop *rolling.StopError) (err error) {
 		case isFaulty:
 			r.repairHost(h)
 			aborts = o.choice%3 == 2 && says("--abort")
-		case says("--ignore-quorum") && r.votes.isLenient:
-			o.flags.IgnoresQuorum = true
+		case says("--accept quorum "):
+			o.flags.Accepted = append(o.flags.Accepted, "quorum")
 		case says("bring more voters online"):
 			r.votes.isOneDown.Store(false)
 		case says("a later --until"):

@@ -78,7 +78,7 @@ func isEmpty(h *planner.Host) bool {
 func (s *Service) switchOff(ctx context.Context) {
 	a := s.attempt
 	plan, survey := s.newCheck(a.isWakeTest)(ctx)
-	if why := cmp.Or(plan.Why, s.opts.Switch.WhyStaysOn(nil)); why != "" {
+	if why := cmp.Or(plan.Why, s.opts.Switch.WhyStaysOn(nil), s.opts.Shutdown.DescribeTask(ctx)); why != "" {
 		// For a moment the VMs that have just moved may lack their forecasts, and have their processes here.
 		if time.Since(a.progressAt) > readyTime {
 			s.endAttempt(why)

@@ -2,12 +2,9 @@ package cephstate
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
-
-	"headroom/agent/names"
 )
 
 // Question asks whether a cluster can do without a host.
@@ -18,16 +15,22 @@ type Question struct {
 	Leaving []Host
 	// Probe is the function of that name, except in tests.
 	Probe func(context.Context, netip.AddrPort) bool
+	// IsIdle reports whether a daemon of this host is known to have no client on another one. It may be nil.
+	IsIdle func(Daemon) bool
 }
 
 // Assessment answers a Question. It is empty if no daemon of the cluster responds on the host.
 type Assessment struct {
 	// Running names the host's daemons.
 	Running []string
-	// Harm says why I/O would stop. If the daemons of some hosts of Question.Leaving are part of that, Leaving names them.
-	Harm    string
+	Harms   []Harm
+	// Down names the daemons on which Ceph counts, but which do not respond.
+	Down []string
+	// Leaving names the hosts of Question.Leaving that run daemons.
 	Leaving []string
-	// Faults say what the cluster lacks already.
+	// IsRecovering is true until the daemons that run have caught up.
+	IsRecovering bool
+	// Faults are those of Status.ListFaults.
 	Faults []string
 }
 
@@ -40,38 +43,38 @@ func (q *Question) Assess(ctx context.Context) (a Assessment, _ error) {
 	}
 	status, err := q.awaitSettledStatus(ctx)
 	if err != nil {
-		return a, err
+		return Assessment{Running: listNames(filter(daemons, q.Self.runs))}, err
 	}
+
 	unresponsive := q.listUnresponsive(ctx, daemons)
-	own := filter(daemons, func(d Daemon) bool { return q.Self.runs(d) && !slices.Contains(unresponsive, d) })
+	responsive := omit(daemons, unresponsive)
+	own := filter(responsive, q.Self.runs)
 	if len(own) == 0 {
 		return a, ctx.Err()
 	}
+
 	failed := status.dropRetired(unresponsive)
-	a.Running = listNames(own)
-	a.Faults = status.ListFaults()
-	if len(failed) > 0 {
-		a.Faults = append(a.Faults, "no response from "+names.ListFew(listNames(failed)))
-	}
-	if status.mayBeStale() {
-		a.Faults = append(a.Faults, "an OSD has just gone up or down")
-	}
-	if a.Harm, err = q.findHarm(ctx, &status, own, failed); a.Harm != "" || err != nil {
-		return a, err
-	}
-	leaving := filter(daemons, func(d Daemon) bool {
-		return !q.Self.runs(d) && !slices.Contains(unresponsive, d) && slices.ContainsFunc(q.Leaving, func(h Host) bool { return h.runs(d) })
-	})
-	if len(leaving) == 0 {
-		return a, nil
-	}
-	a.Harm, err = q.findHarm(ctx, &status, own, slices.Concat(failed, leaving))
-	for _, h := range q.Leaving {
-		if a.Harm != "" && slices.ContainsFunc(leaving, h.runs) {
-			a.Leaving = append(a.Leaving, h.Name)
+	planned := stop{Question: q, status: &status, own: own, absent: failed, retired: omit(unresponsive, failed)}
+	planned.isRecovering = status.isRecovering() || status.isRaised(osdDownCheck) && len(selectService(responsive, OSD)) > status.OSDs.Up
+	for _, host := range q.Leaving {
+		leaving := filter(omit(responsive, own), host.runs)
+		if len(leaving) > 0 {
+			planned.absent = slices.Concat(planned.absent, leaving)
+			a.Leaving = append(a.Leaving, host.Name)
 		}
 	}
+
+	a.Running = listNames(own)
+	a.Down = listNames(slices.Concat(failed, selectService(planned.retired, Monitor)))
+	a.IsRecovering = planned.isRecovering || status.isRejoining(responsive)
+	a.Faults = status.ListFaults()
+	a.Harms, err = planned.findHarms(ctx)
 	return a, err
+}
+
+// isRejoining reports whether a monitor or metadata server responds, but does not serve yet.
+func (s *Status) isRejoining(responsive []Daemon) bool {
+	return s.isRaised("FS_DEGRADED") || s.isRaised("MON_DOWN") && len(selectService(responsive, Monitor)) > len(s.Quorum)
 }
 
 const (
@@ -79,12 +82,12 @@ const (
 	settlePause   = 3 * time.Second
 )
 
-// awaitSettledStatus also waits for inactive placement groups, since peering makes them so for a moment.
+// awaitSettledStatus also waits for placement groups that are inactive for a moment.
 func (q *Question) awaitSettledStatus(ctx context.Context) (Status, error) {
 	deadline := time.Now().Add(maxSettleTime)
 	for {
 		status, err := q.Source.ReadStatus(ctx)
-		isSettled := !status.mayBeStale() && status.countInactive() == 0
+		isSettled := !status.mayBeStale() && status.countInAny(transientStates...) == 0
 		if err != nil || isSettled || !time.Now().Before(deadline) {
 			return status, err
 		}
@@ -101,33 +104,14 @@ func (q *Question) awaitSettledStatus(ctx context.Context) (Status, error) {
 func (s *Status) dropRetired(unresponsive []Daemon) []Daemon {
 	failed := filter(selectService(unresponsive, Monitor), func(d Daemon) bool { return slices.Contains(s.Quorum, d.ID) })
 	osds := selectService(unresponsive, OSD)
-	if _, isOneIn := s.Health.Checks[osdDownCheck]; isOneIn || len(osds) > s.OSDs.All-s.OSDs.Up {
+	if s.isRaised(osdDownCheck) || len(osds) > s.OSDs.All-s.OSDs.Up {
 		return append(osds, failed...)
 	}
 	return failed
 }
 
-// findHarm asks about all daemons of a service together: those that are safe to stop singly need not be so together.
-func (q *Question) findHarm(ctx context.Context, status *Status, own, absent []Daemon) (string, error) {
-	for _, service := range Services {
-		stopping := selectService(own, service)
-		switch {
-		case len(stopping) == 0:
-			continue
-		case service == OSD && !bool(status.Manager.IsAvailable): // only a manager can answer; that is one of the faults
-			continue
-		case service == OSD && status.countInactive() > 0:
-			return "some of Ceph's data is unavailable already", nil
-		}
-		refusal, err := q.Source.CheckStop(ctx, service, slices.Concat(stopping, selectService(absent, service)))
-		if err != nil {
-			return "", err
-		}
-		if refusal != "" {
-			return fmt.Sprintf("Ceph would stop serving I/O without %s (%.200s)", names.ListFew(listNames(stopping)), refusal), nil
-		}
-	}
-	return "", nil
+func omit(daemons, omitted []Daemon) []Daemon {
+	return filter(daemons, func(d Daemon) bool { return !slices.Contains(omitted, d) })
 }
 
 func filter(daemons []Daemon, keep func(Daemon) bool) []Daemon {

@@ -22,8 +22,9 @@ type mockCluster struct {
 	// laterState is that of the placement groups after eight seconds.
 	laterState string
 	begunAt    time.Time
-	// spreadsByOSD lets a host have several copies.
-	spreadsByOSD bool
+	pools      []Pool
+	// refuses makes Ceph refuse to stop OSDs. Otherwise it approves of any, as version 20.2.4 may.
+	refuses bool
 }
 
 func newMockCluster() *mockCluster {
@@ -38,7 +39,28 @@ func newMockCluster() *mockCluster {
 	c.status.Manager.IsAvailable = true
 	c.status.Health.Checks = map[string]healthCheck{"OSD_FLAGS": {}}
 	c.setState("active+clean+scrubbing")
+	c.addPool("vms", 2, 0, 1, 2)
 	return c
+}
+
+// addPool adds a pool with one placement group.
+func (c *mockCluster) addPool(name string, minSize int, osds ...int) *Pool {
+	groups := Groups{{State: "active+clean", Acting: osds, Complete: osds}}
+	c.pools = append(c.pools, Pool{Name: name, Size: len(osds), MinSize: minSize, Placement: groups})
+	return &c.pools[len(c.pools)-1]
+}
+
+func (c *mockCluster) findGroup() *Group { return &c.pools[0].Placement.(Groups)[0] }
+
+func (c *mockCluster) addFileSystem(isIdle bool) {
+	c.daemons = append(c.daemons, Daemon{Service: MDS, ID: "a", Host: "hv0"})
+	c.IsIdle = func(Daemon) bool { return isIdle }
+}
+
+func (c *mockCluster) ListPools(context.Context) ([]Pool, error) { return c.pools, nil }
+
+func (c *mockCluster) ListFileSystems(context.Context) (map[string][]string, error) {
+	return map[string][]string{"iso": {"a"}}, nil
 }
 
 func (c *mockCluster) setState(state string) { c.status.Groups.ByState = []groupCount{{state, 8}} }
@@ -56,51 +78,87 @@ func (c *mockCluster) ReadStatus(context.Context) (Status, error) {
 	return c.status, nil
 }
 
-func (c *mockCluster) CheckStop(_ context.Context, _ Service, daemons []Daemon) (string, error) {
-	if slices.ContainsFunc(daemons[1:], func(d Daemon) bool { return c.spreadsByOSD || d.Host != daemons[0].Host }) {
+func (c *mockCluster) CheckStop(_ context.Context, service Service, daemons []Daemon) (string, error) {
+	if service == OSD && c.refuses || service == Monitor && len(daemons) > 1 || service == MDS {
 		return "unsafe", nil
 	}
 	return "", nil
 }
 
 var assessments = map[string]struct {
-	change      func(*mockCluster)
-	harm, fault string
+	change func(*mockCluster)
+	want   string
 }{
-	"healthy, with noout":    {change: func(*mockCluster) {}},
-	"rebalancing":            {change: func(c *mockCluster) { c.setState("active+remapped+backfilling") }},
-	"peering for a moment":   {change: func(c *mockCluster) { c.setState("peering"); c.laterState = "active+clean" }},
-	"an OSD is down and out": {change: func(c *mockCluster) { c.dead, c.status.OSDs.Up = []string{"osd.1"}, 5 }},
-	"no daemon of this host": {change: func(c *mockCluster) { c.Self.Name = "other"; c.setState("down") }},
-	"its daemons have ended": {change: func(c *mockCluster) { c.dead = []string{"osd.0", "osd.3", "mon.0"} }},
-	"a client is drained":    {change: func(c *mockCluster) { c.Leaving = []Host{{Name: "other"}} }},
-	"recovering":             {change: func(c *mockCluster) { c.setState("active+recovering+degraded") }, fault: "degraded placement groups: 8"},
-	"no manager":             {change: func(c *mockCluster) { c.status.Manager.IsAvailable = false }, fault: "no manager"},
-	"its own OSD has died":   {change: func(c *mockCluster) { c.dead = []string{"osd.3"} }, fault: "no response from osd.3"},
-	"inactive":               {change: func(c *mockCluster) { c.setState("undersized+peered") }, harm: "unavailable", fault: "inactive"},
-	"failure domain osd":     {change: func(c *mockCluster) { c.spreadsByOSD = true }, harm: "osd.3"},
-	"a peer is drained":      {change: func(c *mockCluster) { c.Leaving = []Host{NewPeer("alias", "192.0.2.2:7947")} }, harm: "osd.0"},
-	"an unnoticed dead OSD":  {change: func(c *mockCluster) { c.dead = []string{"osd.1"} }, harm: "osd.0", fault: "no response from osd.1"},
-	"an unnoticed dead mon":  {change: func(c *mockCluster) { c.dead = []string{"mon.1"} }, harm: "mon.0", fault: "no response from mon.1"},
-	"an OSD is down and in": {harm: "osd.0", fault: "osd.1", change: func(c *mockCluster) {
+	"healthy, with noout":    {func(*mockCluster) {}, ""},
+	"rebalancing":            {func(c *mockCluster) { c.setState("active+remapped+backfilling") }, ""},
+	"peering for a moment":   {func(c *mockCluster) { c.setState("peering"); c.laterState = "active+clean" }, ""},
+	"an OSD is down and out": {func(c *mockCluster) { c.dead, c.status.OSDs.Up = []string{"osd.4"}, 5 }, ""},
+	"its port is reused":     {func(c *mockCluster) { c.status.OSDs.Up = 5 }, ""},
+	"no daemon of this host": {func(c *mockCluster) { c.Self.Name = "other"; c.setState("down") }, ""},
+	"its daemons have ended": {func(c *mockCluster) { c.dead = []string{"osd.0", "osd.3", "mon.0"} }, ""},
+	"a client is drained":    {func(c *mockCluster) { c.Leaving = []Host{{Name: "other"}} }, ""},
+	"an empty pool":          {func(c *mockCluster) { c.addPool("p", 1, 0).IsEmpty, c.refuses = true, true }, ""},
+	"the manager's pool":     {func(c *mockCluster) { c.addPool(".mgr", 1, 0) }, ""},
+	"a pool elsewhere":       {func(c *mockCluster) { c.addPool("p", 1, 1) }, ""},
+	"an unused file system":  {func(c *mockCluster) { c.addFileSystem(true) }, ""},
+	"a mounted file system":  {func(c *mockCluster) { c.addFileSystem(false) }, "layout mds/iso"},
+	"a pool of size 1":       {func(c *mockCluster) { c.addPool("p", 1, 0) }, "layout osd/p"},
+	"failure domain osd":     {func(c *mockCluster) { c.addPool("p", 2, 0, 3, 1) }, "layout osd/p"},
+	"only Ceph refuses":      {func(c *mockCluster) { c.refuses = true }, "outage osd/"},
+	"recovering":             {func(c *mockCluster) { c.setState("active+recovering+degraded") }, "recovering"},
+	"flapping":               {func(c *mockCluster) { c.status.OSDs.ChangedAt = time.Now().Unix() + 10 }, "recovering"},
+	"no manager":             {func(c *mockCluster) { c.status.Manager.IsAvailable = false }, ErrNoManager.Error()},
+	"its own OSD has died":   {func(c *mockCluster) { c.dead = []string{"osd.3"} }, "osd.3"},
+	"a peer is drained":      {func(c *mockCluster) { c.Leaving = []Host{NewPeer("alias", "192.0.2.2:7947")} }, "outage mon/, outage osd/vms"},
+	"an unnoticed dead OSD":  {func(c *mockCluster) { c.dead = []string{"osd.1"} }, "outage osd/vms, osd.1"},
+	"an unnoticed dead mon":  {func(c *mockCluster) { c.dead = []string{"mon.1"} }, "outage mon/, mon.1"},
+	"no manager and a dead mon": {func(c *mockCluster) {
+		c.dead, c.status.Manager.IsAvailable = []string{"mon.1"}, false
+	}, "outage mon/, mon.1, " + ErrNoManager.Error()},
+	"an OSD is down and in": {func(c *mockCluster) {
 		c.dead, c.status.OSDs.Up = []string{"osd.1"}, 5
 		c.status.Health.Checks[osdDownCheck] = healthCheck{}
-	}},
-	"stale after a restart": {fault: "degraded", change: func(c *mockCluster) {
+		c.setState("active+undersized+degraded")
+	}, "outage osd/vms, osd.1"},
+	"a copy is incomplete": {func(c *mockCluster) {
+		c.setState("active+recovering+degraded")
+		c.findGroup().Complete = []int{0, 1}
+	}, "outage osd/vms, recovering"},
+	"inactive": {func(c *mockCluster) {
+		c.setState("peering")
+		c.findGroup().State = "peering"
+	}, "outage osd/vms, recovering"},
+	"a new manager knows no objects": {func(c *mockCluster) {
+		c.setState(unknownState)
+		c.pools[0].IsEmpty, *c.findGroup() = true, Group{State: unknownState}
+	}, "outage osd/vms, recovering"},
+	"stale after a restart": {func(c *mockCluster) {
 		c.status.OSDs.ChangedAt, c.laterState = time.Now().Unix(), "active+degraded"
-	}},
-	"flapping": {fault: "up or down", change: func(c *mockCluster) { c.status.OSDs.ChangedAt = time.Now().Unix() + 10 }},
+	}, "recovering"},
+}
+
+func summarize(a Assessment, err error) string {
+	var parts []string
+	for _, harm := range a.Harms {
+		parts = append(parts, fmt.Sprintf("%s %s/%s", map[bool]string{true: "layout", false: "outage"}[harm.IsInherent], harm.Service, harm.Subject))
+	}
+	parts = append(parts, a.Down...)
+	if a.IsRecovering {
+		parts = append(parts, "recovering")
+	}
+	if err != nil {
+		parts = append(parts, err.Error())
+	}
+	return strings.Join(parts, ", ")
 }
 
 func TestAssessment(t *testing.T) {
-	matches := func(got, want string) bool { return strings.Contains(got, want) && (got == "") == (want == "") }
-	for name, want := range assessments {
+	for name, test := range assessments {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMockCluster()
-			want.change(c)
-			got, err := c.Assess(t.Context())
-			if err != nil || !matches(got.Harm, want.harm) || !matches(strings.Join(got.Faults, "; "), want.fault) {
-				t.Errorf("%s: %+v, %v; want the harm %q and the fault %q", name, got, err, want.harm, want.fault)
+			test.change(c)
+			if got := summarize(c.Assess(t.Context())); got != test.want {
+				t.Errorf("%s: got %q, want %q", name, got, test.want)
 			}
 		})
 	}

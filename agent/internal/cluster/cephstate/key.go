@@ -18,6 +18,7 @@ const (
 	// KeyringPath has the key of client.headroom, which needs `allow r` for the monitors and the manager.
 	// The VMs' key would not do: it may not ask the manager, and a drained host has no VM that names it.
 	KeyringPath = "/etc/ceph/ceph.client.headroom.keyring"
+	configPath  = "/etc/ceph/ceph.conf"
 	// requestTimeout allows for a dead monitor and for an election.
 	requestTimeout = 15 * time.Second
 )
@@ -41,19 +42,32 @@ func (k keySource) runSession(ctx context.Context, ask func(*ceph.Session) error
 	defer cancel()
 	session, err := ceph.Connect(ctx, k.access)
 	if err != nil {
-		return err
+		return explainMissingConfig(err)
 	}
 	defer session.Close()
 	return ask(session)
 }
 
-func askMonitor[Reply any](session *ceph.Session, prefix string) (reply Reply, _ error) {
-	output, err := session.AskMonitor(ceph.Command{Prefix: prefix})
+// explainMissingConfig replaces the error of librados, which names no file.
+func explainMissingConfig(connectErr error) error {
+	_, err := os.Stat(configPath)
+	if errors.Is(err, fs.ErrNotExist) && errors.Is(connectErr, ceph.ErrUnavailable) {
+		return errors.New(configPath + " is missing: save the output of `ceph config generate-minimal-conf` there")
+	}
+	return connectErr
+}
+
+func askMonitor[Reply any](session *ceph.Session, prefix string) (Reply, error) {
+	return askAndDecode[Reply](session.AskMonitor, ceph.Command{Prefix: prefix})
+}
+
+func askAndDecode[Reply any](ask func(ceph.Command) ([]byte, error), command ceph.Command) (reply Reply, _ error) {
+	output, err := ask(command)
 	if err != nil {
 		return reply, err
 	}
-	if err := json.Unmarshal(output, &reply); err != nil {
-		return reply, fmt.Errorf("decode the output of `ceph %s`: %w", prefix, err)
+	if err := json.Unmarshal(ceph.RepairJSON(output), &reply); err != nil {
+		return reply, fmt.Errorf("decode the output of `ceph %s`: %w", command.Prefix, err)
 	}
 	return reply, nil
 }
@@ -90,6 +104,30 @@ func (k keySource) ListDaemons(ctx context.Context) (daemons []Daemon, err error
 		return nil
 	})
 	return daemons, err
+}
+
+// fileSystemMap is the reply to `fs dump`.
+type fileSystemMap struct {
+	FileSystems []struct {
+		Map struct {
+			Name    string                           `json:"fs_name"`
+			Servers map[string]struct{ Name string } `json:"info"`
+		} `json:"mdsmap"`
+	} `json:"filesystems"`
+}
+
+func (k keySource) ListFileSystems(ctx context.Context) (map[string][]string, error) {
+	servers := map[string][]string{}
+	err := k.runSession(ctx, func(session *ceph.Session) error {
+		all, err := askMonitor[fileSystemMap](session, "fs dump")
+		for _, entry := range all.FileSystems {
+			for _, server := range entry.Map.Servers {
+				servers[entry.Map.Name] = append(servers[entry.Map.Name], server.Name)
+			}
+		}
+		return err
+	})
+	return servers, err
 }
 
 func (k keySource) CheckStop(ctx context.Context, service Service, daemons []Daemon) (string, error) {

@@ -17,6 +17,8 @@ var (
 	ErrNoAccess = errors.New("headroom has no access to Ceph")
 	// ErrNoAnswer says that a Source is set up, but Ceph does not answer.
 	ErrNoAnswer = ceph.ErrNoAnswer
+	// ErrNoManager says that the monitors answer, but nothing knows the state of the data.
+	ErrNoManager = errors.New("no manager of Ceph runs")
 )
 
 // Source asks one Ceph cluster. It caches nothing, and changes nothing.
@@ -24,7 +26,12 @@ type Source interface {
 	ReadStatus(ctx context.Context) (Status, error)
 	// ListDaemons includes those that are down.
 	ListDaemons(ctx context.Context) ([]Daemon, error)
-	// CheckStop returns why I/O would stop without all of some daemons of one service; empty: it would go on.
+	// ListPools needs a manager.
+	ListPools(ctx context.Context) ([]Pool, error)
+	// ListFileSystems returns the IDs of each file system's metadata servers, without the standbys.
+	ListFileSystems(ctx context.Context) (map[string][]string, error)
+	// CheckStop returns why Ceph refuses to stop some daemons of one service together; empty: it approves.
+	// A Source may ask about OSDs one at a time.
 	CheckStop(ctx context.Context, service Service, daemons []Daemon) (refusal string, err error)
 }
 
@@ -53,6 +60,8 @@ type Daemon struct {
 	// Host is a short host name. It and Address are missing if the daemon has never run.
 	Host    string
 	Address netip.AddrPort
+	// LegacyPort is its second port, for version 1 of the protocol; 0: it has none.
+	LegacyPort uint16
 }
 
 // Name returns a name such as "osd.3".
@@ -66,15 +75,21 @@ type Metadata struct {
 	MDSAddress     string `json:"addr"`
 }
 
-// firstAddress matches in a text such as "[v2:10.0.0.1:6800/77,v1:10.0.0.1:6801/77]".
-var firstAddress = regexp.MustCompile(`(\d+(\.\d+){3}|\[[0-9a-f:]+\]):\d+`)
+// addressPattern matches in a text such as "[v2:10.0.0.1:6800/77,v1:10.0.0.1:6801/77]".
+var addressPattern = regexp.MustCompile(`(\d+(\.\d+){3}|\[[0-9a-f:]+\]):\d+`)
 
 // NewDaemon returns the daemon that the metadata describes.
 func (m Metadata) NewDaemon(service Service, id string) Daemon {
 	daemon := Daemon{Service: service, ID: id, Host: shortenHostName(m.Hostname)}
-	address, err := netip.ParseAddrPort(firstAddress.FindString(m.OSDAddress + " " + m.MonitorAddress + " " + m.MDSAddress))
-	if err == nil && !address.Addr().IsUnspecified() {
-		daemon.Address = address
+	for i, text := range addressPattern.FindAllString(m.OSDAddress+" "+m.MonitorAddress+" "+m.MDSAddress, 2) {
+		address, err := netip.ParseAddrPort(text)
+		switch {
+		case err != nil || address.Addr().IsUnspecified():
+		case i == 0:
+			daemon.Address = address
+		default:
+			daemon.LegacyPort = address.Port()
+		}
 	}
 	return daemon
 }

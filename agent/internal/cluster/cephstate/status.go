@@ -52,6 +52,11 @@ func (f *flag) UnmarshalJSON(text []byte) error {
 // osdDownCheck ignores OSDs that are also out, and so hold no data.
 const osdDownCheck = "OSD_DOWN"
 
+func (s *Status) isRaised(check string) bool {
+	_, isRaised := s.Health.Checks[check]
+	return isRaised
+}
+
 // ListFaults says what the cluster lacks of its usual redundancy. Scrubbing and rebalancing are no faults.
 func (s *Status) ListFaults() (faults []string) {
 	for _, name := range []string{osdDownCheck, "MON_DOWN", "FS_DEGRADED"} {
@@ -65,10 +70,7 @@ func (s *Status) ListFaults() (faults []string) {
 	if count := s.countInactive(); count > 0 {
 		faults = append(faults, fmt.Sprintf("inactive placement groups: %d", count))
 	}
-	isDegraded := func(states []string) bool {
-		return slices.Contains(states, "degraded") || slices.Contains(states, "undersized")
-	}
-	if count := s.countGroups(isDegraded); count > 0 {
+	if count := s.countInAny("degraded", "undersized"); count > 0 {
 		faults = append(faults, fmt.Sprintf("degraded placement groups: %d", count))
 	}
 	return faults
@@ -83,6 +85,28 @@ func (s *Status) BlocksIO() bool {
 func (s *Status) countInactive() int {
 	return s.countGroups(func(states []string) bool {
 		return !slices.Contains(states, "active") || slices.Contains(states, "stale")
+	})
+}
+
+// transientStates usually last for seconds.
+var transientStates = []string{"peering", "activating", "creating", unknownState}
+
+// isRecovering is false for groups that only wait for a missing OSD, and for rebalancing.
+func (s *Status) isRecovering() bool {
+	catchesUp := func(states []string) bool {
+		if !slices.Contains(states, "undersized") {
+			return slices.Contains(states, "degraded")
+		}
+		return slices.ContainsFunc(states, func(state string) bool {
+			return strings.HasPrefix(state, "recover") || strings.HasPrefix(state, "backfill")
+		})
+	}
+	return s.mayBeStale() || s.countInAny(transientStates...) > 0 || s.countGroups(catchesUp) > 0
+}
+
+func (s *Status) countInAny(wanted ...string) int {
+	return s.countGroups(func(states []string) bool {
+		return slices.ContainsFunc(states, func(state string) bool { return slices.Contains(wanted, state) })
 	})
 }
 

@@ -44,6 +44,15 @@ func getFromCeph[T any](ctx context.Context, m *Manager, path string) (T, error)
 	return reply, err
 }
 
+// getFromNodeCeph takes a path below this node's /ceph.
+func getFromNodeCeph[T any](ctx context.Context, m *Manager, path string) (reply T, _ error) {
+	cluster, err := m.readCluster(ctx)
+	if err != nil {
+		return reply, err
+	}
+	return getFromCeph[T](ctx, m, "/nodes/"+url.PathEscape(cluster.node)+"/ceph"+path)
+}
+
 func (c cephAPI) ReadStatus(ctx context.Context) (cephstate.Status, error) {
 	return getFromCeph[cephstate.Status](ctx, c.m, "/cluster/ceph/status")
 }
@@ -75,16 +84,12 @@ func listNamedDaemons(service cephstate.Service, byKey map[string]cephstate.Meta
 	return daemons
 }
 
-// CheckStop can ask Ceph about only one daemon at a time, so it works out itself whether they may stop together.
+// CheckStop can ask Ceph about only one daemon at a time, so it works out itself whether monitors and metadata
+// servers may stop together.
 func (c cephAPI) CheckStop(ctx context.Context, service cephstate.Service, daemons []cephstate.Daemon) (string, error) {
-	cluster, err := c.m.readCluster(ctx)
-	if err != nil {
-		return "", err
-	}
-	base := "/nodes/" + url.PathEscape(cluster.node) + "/ceph"
 	for _, daemon := range daemons {
 		query := url.Values{"service": {string(service)}, "id": {daemon.ID}, "action": {"stop"}}
-		reply, err := getFromCeph[cephSafety](ctx, c.m, base+"/cmd-safety?"+query.Encode())
+		reply, err := getFromNodeCeph[cephSafety](ctx, c.m, "/cmd-safety?"+query.Encode())
 		if err != nil {
 			return "", err
 		}
@@ -92,12 +97,10 @@ func (c cephAPI) CheckStop(ctx context.Context, service cephstate.Service, daemo
 			return cmp.Or(strings.TrimSpace(reply.Status), "it is not safe to stop "+daemon.Name()), nil
 		}
 	}
-	switch {
-	case len(daemons) == 1:
+	if len(daemons) == 1 || service == cephstate.OSD {
 		return "", nil
-	case service == cephstate.OSD:
-		return c.checkPools(ctx, base, daemons)
 	}
+
 	counts, err := getFromCeph[cephCounts](ctx, c.m, "/cluster/ceph/status")
 	if err != nil {
 		return "", err

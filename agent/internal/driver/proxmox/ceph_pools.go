@@ -1,89 +1,73 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
+	"slices"
 
 	"headroom/agent/internal/cluster/cephstate"
 )
 
 type cephPool struct {
-	Name    word   `json:"pool_name"`
-	Size    number `json:"size"`
-	MinSize number `json:"min_size"`
-	Rule    word   `json:"crush_rule_name"`
+	Name         word    `json:"pool_name"`
+	Size         number  `json:"size"`
+	MinSize      number  `json:"min_size"`
+	Rule         word    `json:"crush_rule_name"`
+	Used         *number `json:"bytes_used"` // nil: not known
+	Applications struct {
+		RBD    *struct{} `json:"rbd"`
+		CephFS *struct{} `json:"cephfs"`
+	} `json:"application_metadata"`
 }
 
-// checkPools names a pool that may fall below its min_size without some OSDs, each of which is safe to stop by itself.
-// It assumes the worst placement that the pool's CRUSH rule allows.
-func (c cephAPI) checkPools(ctx context.Context, base string, osds []cephstate.Daemon) (string, error) {
-	pools, err := getFromCeph[[]cephPool](ctx, c.m, base+"/pool")
+// emptyRBDBytes is what each copy of an RBD pool without images takes: one block, for the object rbd_info.
+const emptyRBDBytes = 4096
+
+// isEmpty is false for a pool of CephFS, since a mounted file system may write its first file at any time.
+func (p *cephPool) isEmpty() bool {
+	if p.Used == nil || p.Applications.CephFS != nil {
+		return false
+	}
+	return *p.Used == 0 || p.Applications.RBD != nil && *p.Used <= emptyRBDBytes*p.Size
+}
+
+// ListPools places the copies by the CRUSH rules, because the API lists no placement groups.
+func (c cephAPI) ListPools(ctx context.Context) (pools []cephstate.Pool, _ error) {
+	entries, err := getFromNodeCeph[[]cephPool](ctx, c.m, "/pool")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	crushMap, err := getFromCeph[string](ctx, c.m, base+"/crush")
+	text, err := getFromNodeCeph[string](ctx, c.m, "/crush")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	rules := parseCrushRules(crushMap)
-	osdsByHost := map[string]int{}
-	for _, osd := range osds {
-		osdsByHost[osd.Host]++
+	crushMap := cephstate.ParseCrushMap(text)
+	storages, _ := c.m.readStorageConfig(ctx, optionsAge) // without them, a pool's users are unknown
+
+	for _, entry := range entries {
+		pools = append(pools, cephstate.Pool{
+			Name: string(entry.Name), Size: int(entry.Size), MinSize: int(entry.MinSize),
+			IsEmpty:   entry.isEmpty(),
+			HasGuests: slices.ContainsFunc(storages, func(s storage) bool { return s.Type == "rbd" && cmp.Or(s.Pool, "rbd") == entry.Name }),
+			Placement: crushMap.Place(string(entry.Rule), int(entry.Size)),
+		})
 	}
-	for _, pool := range pools {
-		size, needed := int(pool.Size), int(pool.MinSize)
-		if size == needed { // it has no data on them, or Ceph would have refused a single one
-			continue
-		}
-		perHost := countCopiesPerHost(rules[string(pool.Rule)], size)
-		lost := 0
-		for _, count := range osdsByHost {
-			lost += min(count, perHost)
-		}
-		if size-lost < needed {
-			return fmt.Sprintf("pool %s could lose %d of its %d copies, and needs %d", pool.Name, min(lost, size), size, needed), nil
-		}
-	}
-	return "", nil
+	return pools, nil
 }
 
-var (
-	crushRule  = regexp.MustCompile(`(?m)^rule (\S+) \{([^}]*)\}`)
-	chooseStep = regexp.MustCompile(`step choose\w* (?:firstn |indep )?(-?\d{1,4}) type (\S+)`)
-)
-
-// parseCrushRules returns the bodies of the rules in a decompiled CRUSH map, by name.
-func parseCrushRules(crushMap string) map[string]string {
-	rules := map[string]string{}
-	for _, match := range crushRule.FindAllStringSubmatch(crushMap, -1) {
-		rules[match[1]] = match[2]
-	}
-	return rules
+type cephMetadataServer struct {
+	Name       word `json:"name"`
+	FileSystem word `json:"fs_name"` // empty for a standby
 }
 
-// countCopiesPerHost returns how many of a pool's copies a rule may put on one host: all, if it is not understood.
-func countCopiesPerHost(rule string, size int) (copies int) {
-	for part := range strings.SplitSeq(rule, "step emit") {
-		steps := chooseStep.FindAllStringSubmatch(part, -1)
-		if len(steps) == 0 {
-			continue
-		}
-		last := steps[len(steps)-1]
-		count, _ := strconv.Atoi(last[1]) // the pattern matches only numbers
-		switch failureDomain := last[2]; {
-		case failureDomain != "osd":
-			copies++
-		case count > 0:
-			copies += count
-		default:
-			copies += size + count
+func (c cephAPI) ListFileSystems(ctx context.Context) (map[string][]string, error) {
+	all, err := getFromNodeCeph[[]cephMetadataServer](ctx, c.m, "/mds")
+	servers := map[string][]string{}
+	for _, server := range all {
+		name := string(server.FileSystem)
+		if name != "" {
+			servers[name] = append(servers[name], string(server.Name))
 		}
 	}
-	if copies <= 0 {
-		return size
-	}
-	return min(copies, size)
+	return servers, err
 }

@@ -26,6 +26,10 @@ type highAvailability struct {
 	hasMaster, isDisarmed bool
 	services              map[string]service // that HA acts on, by an ID such as "vm:100"
 	rules                 []haRule           // that are in force
+	// activeNodes have a manager of HA that may hold its watchdog, which it does for minutes after the last guest is gone.
+	activeNodes []string
+	// hasReleasedWatchdogs is true once disarming is complete.
+	hasReleasedWatchdogs bool
 	// lacksRules says that this version has groups, from which the rules are derived.
 	lacksRules bool
 }
@@ -45,6 +49,17 @@ type service struct {
 }
 
 func (s *service) isMoving() bool { return s.CRMState == "migrate" || s.CRMState == "relocate" }
+
+func (s *service) mayHoldWatchdog() bool {
+	isIdle := strings.Contains(s.Status, "(idle,") || strings.Contains(s.Status, "watchdog standby")
+	return (s.Type == "lrm" || s.Type == "master") && !isIdle
+}
+
+// mayFence reports whether HA may reset a node that loses the quorum.
+func (c *cluster) mayFence() bool {
+	hasActiveNode := slices.ContainsFunc(c.ha.activeNodes, func(node string) bool { return c.online[node] })
+	return !c.ha.hasReleasedWatchdogs && (len(c.ha.services) > 0 || hasActiveNode)
+}
 
 type haRule struct {
 	Name      word                       `json:"rule"`
@@ -164,6 +179,9 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 	ha := highAvailability{closed: map[string]string{}, services: map[string]service{}}
 	status, err := getFromAPI[[]service](ctx, m, "/cluster/ha/status/current")
 	for _, s := range status {
+		if s.mayHoldWatchdog() {
+			ha.activeNodes = append(ha.activeNodes, string(s.Node))
+		}
 		switch {
 		case s.Type == "lrm":
 			if mode := closedMode.FindStringSubmatch(s.Status); mode != nil {
@@ -174,6 +192,7 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 			ha.hasMaster = strings.Contains(s.Status, "(active,")
 		case s.Type == "fencing":
 			ha.isDisarmed = strings.HasPrefix(s.Armed, "disarm")
+			ha.hasReleasedWatchdogs = s.Armed == "disarmed"
 		case s.Type == "service" && s.Wanted != "ignored" && s.State != "ignore" && s.State != "ignored":
 			ha.services[s.ID] = s
 		}

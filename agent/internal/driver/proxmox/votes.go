@@ -87,6 +87,7 @@ func (m *Manager) addVotes(ctx context.Context, c *cluster, info *platform.HostI
 		info.Votes.Cluster = info.Platform
 		info.Votes.AcceptsOneOfTwo = v.hasTwoNode
 	}
+	info.GuestsRunWithoutQuorum = !c.mayFence()
 	info.LacksArbiter = v.device.isAbsent()
 	return err
 }

@@ -1,16 +1,21 @@
 package shutdown
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"path"
+	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/cephstate"
-	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/support/servers"
 	"headroom/agent/names"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
 )
 
 const (
@@ -21,52 +26,134 @@ const (
 // judgeCeph also asks if no process was found, since daemons may run in containers.
 func (j *Judge) judgeCeph(ctx context.Context, hasProcesses bool) api.ShutdownVerdict {
 	found, err := askFirst(j.opts.CephSources, func(source cephstate.Source) (cephstate.Assessment, error) {
-		question := cephstate.Question{Source: source, Self: j.opts.IdentifyHost(), Leaving: j.listLeavingPeers(ctx), Probe: j.opts.ProbeCeph}
+		question := cephstate.Question{
+			Source: source, Self: j.opts.IdentifyHost(), Leaving: j.listLeavingPeers(ctx), Probe: j.opts.ProbeCeph, IsIdle: isDaemonIdle,
+		}
 		return question.Assess(ctx)
 	})
-	verdict := api.ShutdownVerdict{CephDaemons: found.Running}
-	serves := "it " + servers.Ceph.Describe()
-	switch {
-	case !hasProcesses && len(found.Running) == 0:
-	case found.Harm != "":
-		verdict.Obstacles = describeHarm(&found)
-	case len(found.Faults) > 0:
-		verdict.Obstacles = newStorageObstacle(api.ShutdownDegraded, "Ceph is degraded ("+joinFaults(found.Faults)+")", awaitRecovery)
-	case errors.Is(err, cephstate.ErrNoAccess):
-		verdict.Obstacles = newStorageObstacle(api.ShutdownUnknown, serves+" whose state is unknown", installKey)
-	case errors.Is(err, cephstate.ErrNoAnswer) || ctx.Err() != nil:
-		verdict.Obstacles = newStorageObstacle(api.ShutdownDegraded, serves+" that does not answer", awaitRecovery)
-	case err != nil:
-		text := serves + " whose state is unknown (" + hostcall.CleanText(err.Error(), hostcall.MaxText) + ")"
-		verdict.Obstacles = newStorageObstacle(api.ShutdownUnknown, text, "set up the agent's access as the Ceph guide says")
-	case len(found.Running) == 0:
-		text := "its Ceph daemons are starting, or belong to another cluster than the one that the agent asks"
-		verdict.Obstacles = newStorageObstacle(api.ShutdownUnknown, text, "look for this host in `ceph node ls`")
+	if err == nil || len(found.Running) > 0 {
+		j.hadCephDaemons.Store(len(found.Running) > 0)
 	}
+	verdict := api.ShutdownVerdict{CephDaemons: found.Running}
+	if !hasProcesses && !j.hadCephDaemons.Load() {
+		return verdict
+	}
+
+	guestPools := sync.OnceValue(func() []string { return j.askForGuestPools(ctx) })
+	for _, harm := range found.Harms {
+		if harm.IsInherent && harm.Service == cephstate.OSD && !harm.HasGuests {
+			harm.HasGuests = slices.Contains(guestPools(), harm.Subject)
+		}
+		verdict.Obstacles = append(verdict.Obstacles, describeHarm(harm, &found))
+	}
+	if err != nil || len(found.Running) == 0 {
+		verdict.Obstacles = append(verdict.Obstacles, describeMissingAnswer(err))
+	}
+	verdict.Obstacles = append(verdict.Obstacles, describeDegradation(&found)...)
 	return verdict
 }
 
-func describeHarm(found *cephstate.Assessment) []api.ShutdownObstacle {
-	harm := hostcall.CleanText(found.Harm, hostcall.MaxText)
+// isDaemonIdle leaves out the clients on this host, which go offline with it.
+func isDaemonIdle(daemon cephstate.Daemon) bool {
+	usage := servers.ReadSockets("/").FindUsage(daemon.Address.Port(), daemon.LegacyPort)
+	return usage.IsListening && len(usage.Clients) == 0
+}
+
+func newUnanswered(text, remedy string) api.ShutdownObstacle {
+	return newStorageObstacle(finding.ID(reboot.CephUnanswered), api.ShutdownHarmful, text, remedy)
+}
+
+// describeMissingAnswer takes nil if Ceph knows none of the daemons that run here.
+func describeMissingAnswer(err error) api.ShutdownObstacle {
+	serves := "it " + servers.Ceph.Describe()
+	unchecked := finding.NewID(reboot.Server, string(servers.Ceph))
 	switch {
-	case len(found.Leaving) > 0:
-		others := names.ListFew(found.Leaving)
-		text := "Ceph cannot do without both this host and " + others + " (drained, or about to reboot)"
-		return newStorageObstacle(api.ShutdownHarmful, text, "finish the maintenance of "+others+" first")
-	case len(found.Faults) > 0:
-		return newStorageObstacle(api.ShutdownHarmful, harm+"; it is degraded ("+joinFaults(found.Faults)+")", awaitRecovery)
+	case err == nil:
+		text := "its Ceph daemons are starting, or belong to another cluster than the one that the agent asks"
+		return newStorageObstacle(unchecked, api.ShutdownUnknown, text, "look for this host in `ceph node ls`")
+	case errors.Is(err, cephstate.ErrNoAccess):
+		return newStorageObstacle(unchecked, api.ShutdownUnknown, serves+" whose state is unknown", installKey)
+	case errors.Is(err, cephstate.ErrNoManager):
+		return newUnanswered("no manager of Ceph reports where the data is", "start ceph-mgr")
+	case errors.Is(err, cephstate.ErrNoAnswer), errors.Is(err, context.DeadlineExceeded):
+		return newUnanswered(serves+" that does not answer", "make sure that `ceph status` shows a quorum and an active manager")
 	}
-	return newStorageObstacle(api.ShutdownHarmful, harm, "give it more redundancy on other hosts")
+
+	obstacle := newUnanswered(serves+" whose state is unknown ("+cleanText(err.Error())+")", "set up the agent's access as the Ceph guide says")
+	obstacle.Risk, obstacle.IsBlocking = api.ShutdownUnknown, true
+	return obstacle
 }
 
-func joinFaults(faults []string) string {
-	return hostcall.CleanText(strings.Join(faults, "; "), hostcall.MaxText)
+// harmTerms describe the harm that a service's layout causes.
+var harmTerms = map[cephstate.Service]struct {
+	kind         finding.Kind
+	noun, remedy string
+}{
+	cephstate.OSD:     {reboot.CephPool, "pool", "give the pool more copies on other hosts"},
+	cephstate.MDS:     {reboot.CephFileSystem, "file system", "add a standby metadata server on another host"},
+	cephstate.Monitor: {reboot.CephMonitors, "", "run monitors on at least three hosts"},
 }
 
-// listLeavingPeers includes drained hosts, whose operators may have been told that they can reboot.
+func describeHarm(harm cephstate.Harm, found *cephstate.Assessment) api.ShutdownObstacle {
+	terms := harmTerms[harm.Service]
+	subject, verb := "Ceph", "would"
+	if harm.Subject != "" {
+		subject += " " + terms.noun + " " + cleanText(harm.Subject)
+	}
+	if harm.HasGuests {
+		subject += ", which holds guests' disks,"
+	}
+	if harm.IsUnproven {
+		verb = "might"
+	}
+	daemons := slices.DeleteFunc(slices.Clone(found.Running), func(name string) bool { return !strings.HasPrefix(name, string(harm.Service)) })
+	text := fmt.Sprintf("%s %s stop serving I/O without %s (%.200s)", subject, verb, names.ListFew(daemons), cleanText(harm.Reason))
+
+	if !harm.IsInherent {
+		return describeOutage(path.Join(string(harm.Service), harm.Subject), text, found)
+	}
+	obstacle := newStorageObstacle(finding.NewID(terms.kind, harm.Subject), api.ShutdownHarmful, text, terms.remedy)
+	if harm.Subject != "" && !harm.HasGuests {
+		obstacle.AcceptIf = ifUnneeded
+	}
+	return obstacle
+}
+
+func describeOutage(subject, text string, found *cephstate.Assessment) api.ShutdownObstacle {
+	remedy := awaitRecovery
+	switch {
+	case len(found.Down) > 0:
+		text += ", with no response from " + names.ListFew(found.Down)
+		remedy = "bring that back, and " + awaitRecovery
+	case len(found.Leaving) > 0:
+		text += ", counting " + names.ListFew(found.Leaving) + " as offline (drained, or about to reboot)"
+		remedy = "finish that maintenance first"
+	case len(found.Faults) > 0:
+		text += ", while Ceph is degraded (" + joinFaults(found.Faults) + ")"
+	}
+	return newStorageObstacle(finding.NewID(reboot.CephOutage, subject), api.ShutdownHarmful, text, remedy)
+}
+
+// describeDegradation returns what Ceph lacks, which is no harm by itself.
+func describeDegradation(found *cephstate.Assessment) (obstacles []api.ShutdownObstacle) {
+	for _, name := range found.Down {
+		obstacle := newStorageObstacle(finding.NewID(reboot.CephDown, name), api.ShutdownDegraded, "Ceph's "+name+" is down", "start it")
+		obstacle.AcceptIf = "it is to stay down"
+		obstacles = append(obstacles, obstacle)
+	}
+
+	if found.IsRecovering {
+		text := "Ceph is recovering (" + cmp.Or(joinFaults(found.Faults), "an OSD has just gone up or down") + ")"
+		obstacles = append(obstacles, newStorageObstacle(finding.ID(reboot.CephRecovery), api.ShutdownDegraded, text, awaitRecovery))
+	}
+	return obstacles
+}
+
+func joinFaults(faults []string) string { return cleanText(strings.Join(faults, "; ")) }
+
 func (j *Judge) listLeavingPeers(ctx context.Context) (leaving []cephstate.Host) {
 	for _, peer := range j.askPeers(ctx) {
-		if peer.IsDraining() || peer.Gossip.Tags.IsRebootPending {
+		if isLeaving(peer) {
 			leaving = append(leaving, cephstate.NewPeer(peer.Name, peer.Gossip.Tags.RPCAddr))
 		}
 	}
@@ -82,42 +169,3 @@ func askFirst[Answer any](sources []cephstate.Source, ask func(cephstate.Source)
 	}
 	return answer, cephstate.ErrNoAccess
 }
-
-const (
-	watchInterval = time.Minute
-	// failurePause spares a manager, whose worker waits while Ceph's monitors do not answer.
-	failurePause = 5 * time.Minute
-)
-
-// WatchCeph keeps DescribeCeph current until ctx ends.
-func (j *Judge) WatchCeph(ctx context.Context) {
-	for len(j.opts.CephSources) > 0 {
-		pause := watchInterval
-		if err := j.refreshCephStatus(ctx); err != nil && !errors.Is(err, cephstate.ErrNoAccess) {
-			pause = failurePause
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func (j *Judge) refreshCephStatus(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, storageTimeout)
-	defer cancel()
-	status, err := askFirst(j.opts.CephSources, func(source cephstate.Source) (cephstate.Status, error) { return source.ReadStatus(ctx) })
-	switch last := j.ceph.Load(); {
-	case err == nil:
-		j.ceph.Store(&cephstate.Health{FSID: status.FSID, Faults: joinFaults(status.ListFaults()), BlocksIO: status.BlocksIO()})
-	case last != nil && errors.Is(err, cephstate.ErrNoAnswer):
-		j.ceph.Store(&cephstate.Health{FSID: last.FSID, IsUnreachable: true})
-	default:
-		j.ceph.Store(nil)
-	}
-	return err
-}
-
-// DescribeCeph returns the latest result of WatchCeph; nil: this host cannot ask Ceph.
-func (j *Judge) DescribeCeph() *cephstate.Health { return j.ceph.Load() }

@@ -1,5 +1,5 @@
 // Package shutdown gives the one verdict on whether this host may go offline: for a reboot (Judge.JudgeReboot), or for
-// hours (Judge.JudgeLongAbsence). It covers guests, the platform's quorum, and storage that the host serves.
+// hours (Judge.JudgeLongAbsence). It covers guests, tasks, the platform's quorum, and storage that the host serves.
 // Drains, rolling maintenance, sleep and the capacity report only render that verdict.
 package shutdown
 
@@ -14,6 +14,7 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/cluster/quorum"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/support/servers"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/names"
@@ -29,7 +30,9 @@ type Options struct {
 	Mesh          hostcall.Transport // nil: the host stands alone
 	OwnAdmission  func() (admission api.Admission, reason string)
 	// ListServers is nil for a simulated host.
-	ListServers func() ([]servers.Kind, error)
+	ListServers func() ([]servers.Server, error)
+	// ListTasks is that of driver.TaskLister, or nil.
+	ListTasks func(context.Context) ([]driver.Task, error)
 	// CephSources are tried in order, until one is set up.
 	CephSources []cephstate.Source
 	// IdentifyHost and ProbeCeph fill a cephstate.Question.
@@ -44,6 +47,8 @@ type Judge struct {
 	lastCheck chan storageCheck
 	lastScan  atomic.Pointer[serverScan]
 	ceph      atomic.Pointer[cephstate.Health] // nil: not known
+	// hadCephDaemons is true if the last answer of Ceph had daemons on this host.
+	hadCephDaemons atomic.Bool
 }
 
 // New returns a Judge. It asks nothing yet.
@@ -57,8 +62,11 @@ func New(o Options) *Judge {
 // listed its guests and votes anew. It is called last, because the storage may be slow to answer.
 func (j *Judge) JudgeReboot(ctx context.Context, refreshView func() bool) api.ShutdownVerdict {
 	verdict := j.judgeStorage(ctx)
+	tasks := j.listTasks(ctx) // before the guests, because a task may start one as it ends
 	isConfirmed := refreshView()
-	obstacles := slices.Concat(j.judgeGuests(isConfirmed), j.judgeQuorum(ctx, isConfirmed), verdict.Obstacles)
+	votes := j.judgeQuorum(ctx, isConfirmed)
+
+	obstacles := slices.Concat(j.judgeGuests(isConfirmed), tasks.listObstacles(len(votes) > 0), votes, verdict.Obstacles)
 	verdict.Obstacles = append([]api.ShutdownObstacle{}, obstacles...)
 	return verdict
 }
@@ -75,8 +83,8 @@ func (j *Judge) JudgeLongAbsence() (verdict api.ShutdownVerdict) {
 		add(api.NeededByGuests, api.ShutdownHarmful, "it runs "+names.ListFew(running)+", which headroom does not move")
 	}
 	scan := j.recallServers()
-	for _, kind := range scan.kinds {
-		add(api.NeededByStorage, api.ShutdownDegraded, "it "+kind.Describe())
+	for _, server := range scan.found {
+		add(api.NeededByStorage, api.ShutdownDegraded, "it "+server.Kind.Describe())
 	}
 	verdict.Obstacles = append(verdict.Obstacles, scan.describeFailure()...)
 	add(api.NeededByPlatform, api.ShutdownDegraded, j.opts.HostInfo().WhyStaysOn)
@@ -106,36 +114,6 @@ func (j *Judge) CountSpareVoters() *int {
 
 // TallyVotes returns the votes as of the last inventory.
 func (j *Judge) TallyVotes() voting.Tally { return j.opts.HostInfo().Votes }
-
-// CheckQuorum returns the quorum's part of JudgeReboot, as of the last inventory.
-func (j *Judge) CheckQuorum(isConfirmed bool) api.QuorumCheck {
-	return j.checkQuorumWith(j.opts.ListLivePeers(), isConfirmed)
-}
-
-func (j *Judge) checkQuorumWith(peers []hosts.Host, isConfirmed bool) api.QuorumCheck {
-	now := j.opts.View()
-	if !isConfirmed && now.SpareVotes != nil {
-		return api.QuorumCheck{Checked: true, Risk: "the platform has not confirmed the votes of its quorum"}
-	}
-	votes := quorum.Check(j.opts.HostInfo().SpareVotes, peers, quorum.NoMargin)
-	return api.QuorumCheck{Checked: true, Risk: votes.Reason, LacksArbiter: now.LacksArbiter}
-}
-
-func (j *Judge) checkLongAbsence() quorum.Verdict {
-	return quorum.Check(j.opts.HostInfo().SpareVotes, j.opts.ListLivePeers(), quorum.OneFailure)
-}
-
-func (j *Judge) judgeQuorum(ctx context.Context, isConfirmed bool) []api.ShutdownObstacle {
-	var peers []hosts.Host
-	if j.opts.HostInfo().SpareVotes != nil {
-		peers = j.askPeers(ctx)
-	}
-	obstacles := j.checkQuorumWith(peers, isConfirmed).AsVerdict().Obstacles
-	if len(obstacles) > 0 && j.opts.HostInfo().GuestsRunWithoutQuorum {
-		obstacles[0].Risk = api.ShutdownDegraded
-	}
-	return obstacles
-}
 
 func (j *Judge) judgeGuests(isConfirmed bool) []api.ShutdownObstacle {
 	now := j.opts.View()

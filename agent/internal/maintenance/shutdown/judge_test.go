@@ -13,9 +13,12 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/cephstate"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/support/servers"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
+	"headroom/agent/vms"
+	"headroom/internal/voting"
 	"headroom/planner"
 )
 
@@ -24,7 +27,8 @@ type mockHost struct {
 	view                   view.View
 	info                   platform.HostInfo
 	peer                   hosts.Host
-	kinds                  []servers.Kind
+	kinds                  []servers.Server
+	tasks                  taskList
 	daemons                []cephstate.Daemon
 	scanErr, cephErr       error
 	isSilent, lacksManager bool
@@ -41,7 +45,8 @@ func (h *mockHost) newJudge() *Judge {
 		},
 		HostInfo:      func() *platform.HostInfo { return &h.info },
 		ListLivePeers: func() []hosts.Host { return []hosts.Host{h.peer} },
-		ListServers:   func() ([]servers.Kind, error) { return h.kinds, h.scanErr },
+		ListServers:   func() ([]servers.Server, error) { return h.kinds, h.scanErr },
+		ListTasks:     func(context.Context) ([]driver.Task, error) { return h.tasks.tasks, h.tasks.err },
 		CephSources:   []cephstate.Source{&mockHost{cephErr: cephstate.ErrNoAccess}, h},
 		IdentifyHost:  func() cephstate.Host { return cephstate.Host{Name: "hv1"} },
 	})
@@ -60,15 +65,20 @@ func (h *mockHost) ReadStatus(context.Context) (status cephstate.Status, _ error
 	return status, h.cephErr
 }
 
-func (h *mockHost) CheckStop(_ context.Context, _ cephstate.Service, daemons []cephstate.Daemon) (string, error) {
-	if len(daemons) > 1 {
-		return "unsafe", nil
-	}
+// CheckStop approves of anything, as Ceph 20.2.4 may.
+func (h *mockHost) CheckStop(context.Context, cephstate.Service, []cephstate.Daemon) (string, error) {
 	return "", nil
 }
 
+func (h *mockHost) ListPools(context.Context) ([]cephstate.Pool, error) {
+	groups := cephstate.Groups{{State: "active", Acting: []int{1, 2}, Complete: []int{1, 2}}}
+	return []cephstate.Pool{{Name: "vms", Size: 2, MinSize: 1, Placement: groups}}, nil
+}
+
+func (h *mockHost) ListFileSystems(context.Context) (map[string][]string, error) { return nil, nil }
+
 func (h *mockHost) runCeph() *mockHost {
-	h.kinds = []servers.Kind{servers.Ceph}
+	h.kinds = []servers.Server{{Kind: servers.Ceph}}
 	h.daemons = []cephstate.Daemon{{Service: cephstate.OSD, ID: "1", Host: "hv1"}, {Service: cephstate.OSD, ID: "2", Host: "hv2"}}
 	return h
 }
@@ -79,6 +89,8 @@ func (h *mockHost) spareVotes(count int) *mockHost {
 }
 
 var container = []platform.OtherGuest{{Name: "dns", Kind: platform.GuestContainer}}
+
+var remoteTask = []driver.Task{{ID: "1", NeedsOnlyQuorum: true}}
 
 var verdicts = map[string]struct {
 	change   func(*mockHost)
@@ -99,12 +111,17 @@ var verdicts = map[string]struct {
 	"a drained voter":      {func(h *mockHost) { h.spareVotes(1).peer.Admission = api.AdmissionDraining }, "quorum harmful", false},
 	"a rebooting voter":    {func(h *mockHost) { h.spareVotes(1).peer.Gossip.Tags.IsRebootPending = true }, "quorum harmful", false},
 	"a lost arbiter":       {func(h *mockHost) { h.spareVotes(2).peer.Gossip.Tags.LacksArbiter = true }, "quorum harmful", false},
-	"NFS":                  {func(h *mockHost) { h.kinds = []servers.Kind{"NFS"} }, "storage unknown", false},
+	"NFS":                  {func(h *mockHost) { h.kinds = []servers.Server{{Kind: servers.NFS}} }, "storage unknown", false},
+	"an idle server":       {func(h *mockHost) { h.kinds = []servers.Server{{Kind: servers.ISCSI, IsIdle: true}} }, "", false},
+	"a task":               {func(h *mockHost) { h.tasks.tasks = []driver.Task{{ID: "1"}} }, "guests harmful", true},
+	"no list of tasks":     {func(h *mockHost) { h.tasks.err = errors.New("denied") }, "guests harmful", true},
+	"a task elsewhere":     {func(h *mockHost) { h.spareVotes(2).tasks.tasks = remoteTask }, "", true},
+	"it needs the quorum":  {func(h *mockHost) { h.spareVotes(0).tasks.tasks = remoteTask }, "guests harmful, quorum harmful", false},
 	"no list of processes": {func(h *mockHost) { h.scanErr = errors.New("denied") }, "storage unknown", false},
 	"a client of Ceph":     {func(h *mockHost) { h.cephErr = cephstate.ErrNoAnswer }, "", true},
 	"healthy Ceph":         {func(h *mockHost) { h.runCeph() }, "", false},
-	"degraded Ceph":        {func(h *mockHost) { h.runCeph().lacksManager = true }, "storage degraded", false},
-	"unreachable Ceph":     {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAnswer }, "storage degraded", false},
+	"no manager":           {func(h *mockHost) { h.runCeph().lacksManager = true }, "storage harmful", false},
+	"unreachable Ceph":     {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAnswer }, "storage harmful", false},
 	"no key":               {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAccess }, "storage unknown", false},
 	"a wrong key":          {func(h *mockHost) { h.runCeph().cephErr = errors.New("denied") }, "storage unknown", false},
 	"another cluster":      {func(h *mockHost) { h.runCeph().daemons = nil }, "storage unknown", false},
@@ -130,6 +147,38 @@ func TestVerdict(t *testing.T) {
 			}
 			if why := judge.WhyStaysOn(); (why == "") != want.maySleep {
 				t.Errorf("%s: the obstacle to a sleep is %q", name, why)
+			}
+		})
+	}
+}
+
+func TestAcceptanceIsAdvisedOnlyForWhatTheAgentCannotKnow(t *testing.T) {
+	pair := voting.Tally{Own: 1, Cast: 2, Expected: 2}
+	twoNode := voting.Tally{Own: 1, Cast: 2, Expected: 2, AcceptsOneOfTwo: true}
+	exports := []servers.Server{{Kind: servers.NFS, Exports: []string{"/a", "/b"}, Clients: []string{"192.0.2.2"}}}
+	guest := []vms.VM{{Domain: platform.Domain{Disks: []platform.Disk{{Source: "rbd:vms/db"}}}}}
+	for want, change := range map[string]func(*mockHost){
+		"ceph-pool:vms true":             func(h *mockHost) { h.runCeph().daemons[1].Host = "hv1" },
+		"ceph-pool:vms false":            func(h *mockHost) { h.runCeph().view.VMs = guest; h.daemons[1].Host = "hv1" },
+		"ceph-outage:osd/vms false":      func(h *mockHost) { h.runCeph().peer.Admission = api.AdmissionDraining },
+		"ceph-unanswered false":          func(h *mockHost) { h.runCeph().cephErr = errors.New("denied") },
+		"export:/a true, export:/b true": func(h *mockHost) { h.kinds = exports },
+		"quorum false":                   func(h *mockHost) { h.spareVotes(0).info.Votes = pair },
+		"quorum true":                    func(h *mockHost) { h.spareVotes(0).info.Votes = twoNode },
+		"quorum-outage false":            func(h *mockHost) { h.spareVotes(0).info.Votes, h.peer.Admission = twoNode, api.AdmissionDraining },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var host mockHost
+			change(&host)
+
+			var found []string
+			for _, o := range host.newJudge().JudgeReboot(t.Context(), func() bool { return true }).Obstacles {
+				if o.ForbidsShutdown() {
+					found = append(found, fmt.Sprint(o.ID, " ", o.AcceptIf != ""))
+				}
+			}
+			if got := strings.Join(found, ", "); got != want {
+				t.Errorf("got %q, want %q", got, want)
 			}
 		})
 	}

@@ -2,6 +2,8 @@ package shutdown
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -11,15 +13,19 @@ import (
 )
 
 const (
-	methodAdmission = "admission" // nothing -> api.Admission
+	methodAdmission = "admission"  // nothing -> api.Admission
+	methodCephPools = "ceph-pools" // nothing -> []string
 	peerTimeout     = 2 * time.Second
 )
 
-// ServePeers lets other hosts ask whether this one is drained.
+// ServePeers lets other hosts ask whether this one is drained, and which pools its guests use.
 func (j *Judge) ServePeers() {
 	hostcall.Handle(j.opts.Mesh, methodAdmission, func(context.Context, planner.HostID, struct{}) (api.Admission, error) {
 		admission, _ := j.opts.OwnAdmission()
 		return admission, nil
+	})
+	hostcall.Handle(j.opts.Mesh, methodCephPools, func(context.Context, planner.HostID, struct{}) ([]string, error) {
+		return j.listGuestPools(), nil
 	})
 }
 
@@ -36,4 +42,30 @@ func (j *Judge) askPeers(ctx context.Context) (peers []hosts.Host) {
 		peers = append(peers, reply.Host)
 	}
 	return peers
+}
+
+// isLeaving includes a drained host, whose operator may have been told that it can reboot.
+func isLeaving(peer hosts.Host) bool { return peer.IsDraining() || peer.Gossip.Tags.IsRebootPending }
+
+// listGuestPools returns the Ceph pools that the running VMs of this host name as rbd:POOL/IMAGE.
+func (j *Judge) listGuestPools() (pools []string) {
+	for _, vm := range j.opts.View().VMs {
+		for _, disk := range vm.Domain.Disks {
+			image, isRBD := strings.CutPrefix(disk.Source, "rbd:")
+			pool, _, _ := strings.Cut(image, "/")
+			if isRBD && !slices.Contains(pools, pool) {
+				pools = append(pools, pool)
+			}
+		}
+	}
+	return pools
+}
+
+// askForGuestPools is listGuestPools for all hosts that answer. The result changes only the advice, never the verdict.
+func (j *Judge) askForGuestPools(ctx context.Context) []string {
+	pools := j.listGuestPools()
+	for _, reply := range hosts.CallAll[[]string](ctx, j.opts.Mesh, j.opts.ListLivePeers(), peerTimeout, methodCephPools, struct{}{}) {
+		pools = append(pools, reply.Answer...)
+	}
+	return pools
 }

@@ -7,12 +7,17 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/support/servers"
+	"headroom/agent/names"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
 )
 
 const (
 	// storageTimeout leaves time for the rest of a dry run, for which clients wait a minute.
 	storageTimeout = 35 * time.Second
 	maxScanAge     = time.Minute
+
+	ifUnneeded = "no guest or other client needs it during the reboot"
 )
 
 type storageCheck struct {
@@ -20,8 +25,8 @@ type storageCheck struct {
 	verdict api.ShutdownVerdict
 }
 
-func newStorageObstacle(risk api.ShutdownRisk, text, remedy string) []api.ShutdownObstacle {
-	return []api.ShutdownObstacle{{Cause: api.NeededByStorage, Risk: risk, Text: text, Remedy: remedy}}
+func newStorageObstacle(id finding.ID, risk api.ShutdownRisk, text, remedy string) api.ShutdownObstacle {
+	return api.ShutdownObstacle{ID: id, Cause: api.NeededByStorage, Risk: risk, Text: text, Remedy: remedy}
 }
 
 // judgeStorage runs one check at a time, because any local user may ask. Callers share a check that began after their call.
@@ -34,7 +39,7 @@ func (j *Judge) judgeStorage(ctx context.Context) api.ShutdownVerdict {
 	case last = <-j.lastCheck:
 		defer func() { j.lastCheck <- last }()
 	case <-ctx.Done():
-		return api.ShutdownVerdict{Obstacles: newStorageObstacle(api.ShutdownDegraded, "the check of its storage has timed out", "try again")}
+		return api.ShutdownVerdict{Obstacles: []api.ShutdownObstacle{newUnanswered("the check of its storage has timed out", "try again")}}
 	}
 	if last.begunAt.After(askedAt) {
 		return last.verdict
@@ -49,35 +54,60 @@ func (j *Judge) judgeStorage(ctx context.Context) api.ShutdownVerdict {
 
 func (j *Judge) checkStorage(ctx context.Context) api.ShutdownVerdict {
 	scan := j.scanServers()
-	verdict := j.judgeCeph(ctx, slices.Contains(scan.kinds, servers.Ceph))
+	verdict := j.judgeCeph(ctx, scan.hasCeph())
 	verdict.Obstacles = append(verdict.Obstacles, scan.describeFailure()...)
-	for _, kind := range scan.kinds {
-		if kind == servers.Ceph || kind == servers.CephAuxiliary {
-			continue
+	for _, server := range scan.found {
+		if server.Kind != servers.Ceph && server.Kind != servers.CephAuxiliary && !server.IsIdle {
+			verdict.Obstacles = append(verdict.Obstacles, describeServer(server)...)
 		}
-		text := "it " + kind.Describe() + " whose state is unknown"
-		verdict.Obstacles = append(verdict.Obstacles, newStorageObstacle(api.ShutdownUnknown, text, "make sure that no guest depends on this server")...)
 	}
 	return verdict
 }
 
+// describeServer returns an obstacle for each export, or one for the server if its exports are not known.
+func describeServer(server servers.Server) (obstacles []api.ShutdownObstacle) {
+	users := " whose users are unknown"
+	if len(server.Clients) > 0 {
+		users = ", and has connections from " + names.ListFew(server.Clients)
+	}
+	add := func(id finding.ID, text string) {
+		obstacle := newStorageObstacle(id, api.ShutdownUnknown, text+users, "serve that from another host")
+		obstacle.IsBlocking = len(server.Clients) > 0
+		obstacle.AcceptIf = ifUnneeded
+		obstacles = append(obstacles, obstacle)
+	}
+
+	for _, export := range server.Exports {
+		add(finding.NewID(reboot.Export, export), "it serves the "+string(server.Kind)+" export "+cleanText(export))
+	}
+	if len(server.Exports) == 0 {
+		add(finding.NewID(reboot.Server, string(server.Kind)), "it "+server.Kind.Describe())
+	}
+	return obstacles
+}
+
 type serverScan struct {
 	at    time.Time
-	kinds []servers.Kind
+	found []servers.Server
 	err   error
+}
+
+func (s *serverScan) hasCeph() bool {
+	return slices.ContainsFunc(s.found, func(server servers.Server) bool { return server.Kind == servers.Ceph })
 }
 
 func (s *serverScan) describeFailure() []api.ShutdownObstacle {
 	if s.err == nil {
 		return nil
 	}
-	return newStorageObstacle(api.ShutdownUnknown, "it may serve storage ("+s.err.Error()+")", "let the agent read /proc")
+	id := finding.NewID(reboot.Server, "unknown")
+	return []api.ShutdownObstacle{newStorageObstacle(id, api.ShutdownUnknown, "it may serve storage ("+s.err.Error()+")", "let the agent read /proc")}
 }
 
 func (j *Judge) scanServers() *serverScan {
 	scan := &serverScan{at: time.Now()}
 	if j.opts.ListServers != nil {
-		scan.kinds, scan.err = j.opts.ListServers()
+		scan.found, scan.err = j.opts.ListServers()
 	}
 	j.lastScan.Store(scan)
 	return scan
@@ -92,5 +122,5 @@ func (j *Judge) recallServers() *serverScan {
 
 // IsReliedOn reports whether other hosts' verdicts count on this one, and so must know of its pending reboot.
 func (j *Judge) IsReliedOn() bool {
-	return j.opts.HostInfo().SpareVotes != nil || slices.Contains(j.recallServers().kinds, servers.Ceph)
+	return j.opts.HostInfo().SpareVotes != nil || j.recallServers().hasCeph()
 }

@@ -85,8 +85,8 @@ func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 	return ""
 }
 
-// ListStorageServers returns the kinds of storage that this host serves.
-func (m *Machine) ListStorageServers() ([]servers.Kind, error) { return servers.List(m.findPath("")) }
+// ListStorageServers returns the storage servers of this host.
+func (m *Machine) ListStorageServers() ([]servers.Server, error) { return servers.List(m.findPath("")) }
 
 // isInhibited asks logind whether a program blocks the shutdown. Without logind there is no answer, and no inhibitor.
 func (m *Machine) isInhibited() bool {

@@ -33,10 +33,12 @@ type reply struct {
 
 // Command is a command of the program ceph, such as {Prefix: "osd ok-to-stop", IDs: {"1", "2"}}.
 type Command struct {
-	Prefix string   `json:"prefix"`
-	Detail string   `json:"detail,omitempty"`
-	Pool   string   `json:"pool,omitempty"`
-	IDs    []string `json:"ids,omitempty"`
+	Prefix   string   `json:"prefix"`
+	Detail   string   `json:"detail,omitempty"`
+	Pool     string   `json:"pool,omitempty"`
+	IDs      []string `json:"ids,omitempty"`
+	States   []string `json:"states,omitempty"`
+	Contents []string `json:"dumpcontents,omitempty"`
 }
 
 // Probe tells how a pool answered requests that were spread over its placement groups.

@@ -1,13 +1,15 @@
-// Package servers finds the storage servers that run on this host. It reads only world-readable files, and contacts no server.
+// Package servers finds the storage servers that run on this host. It only reads files, and contacts no server.
+// List says what each exports, and who is connected to it.
 package servers
 
 import (
-	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	"headroom/agent/internal/support/processes"
 )
 
 // Kind names a protocol or a product for an operator.
@@ -20,18 +22,22 @@ const (
 	// CephAuxiliary is a daemon that guests' disks do not depend on during a reboot.
 	CephAuxiliary Kind = "Ceph's manager or gateway"
 	NVMe          Kind = "NVMe"
+	NFS           Kind = "NFS"
+	ISCSI         Kind = "iSCSI"
+	SMB           Kind = "SMB"
+	NBD           Kind = "NBD"
 )
 
 // prefixes begin the names of processes and kernel threads, which the kernel cuts to 15 bytes.
 var prefixes = map[Kind][]string{
 	Ceph:          {"ceph-osd", "ceph-mon", "ceph-mds"},
 	CephAuxiliary: {"ceph-mgr", "radosgw"},
-	"NFS":         {"nfsd", "ganesha.nfsd"},
+	NFS:           {"nfsd", "ganesha.nfsd"},
 	"Gluster":     {"glusterfsd"},
 	"DRBD":        {"drbd_w_", "drbd_s_", "drbd_r_"},
-	"iSCSI":       {"iscsi_np", "tgtd", "iscsi-scstd"},
-	"SMB":         {"smbd", "ksmbd"},
-	"NBD":         {"nbd-server", "qemu-nbd"},
+	ISCSI:         {"iscsi_np", "tgtd", "iscsi-scstd"},
+	SMB:           {"smbd", "ksmbd"},
+	NBD:           {"nbd-server", "qemu-nbd"},
 	"MooseFS":     {"mfschunkserver"},
 	"BeeGFS":      {"beegfs-storage"},
 	"MinIO":       {"minio"},
@@ -53,34 +59,39 @@ func Classify(process string) Kind {
 	return ""
 }
 
-// List returns the kinds of the running servers, sorted. root contains /proc, /sys and /var.
-// A process in another network namespace belongs to a container, and does not count.
-func List(root string) ([]Kind, error) {
-	proc := filepath.Join(root, "proc")
-	entries, err := os.ReadDir(proc)
+// Server stands for all servers of one kind.
+type Server struct {
+	Kind Kind
+	// Exports are directories or targets. They are only known of servers in the kernel.
+	Exports []string
+	// Clients are the addresses of the other machines that are connected.
+	Clients []string
+	// IsIdle is true if the server is known to serve nobody at present.
+	IsIdle bool
+}
+
+// List returns the running servers, sorted. root contains /proc, /sys and /var.
+func List(root string) (found []Server, _ error) {
+	running, err := processes.List(root)
 	if err != nil {
-		return nil, fmt.Errorf("list the processes: %w", err)
+		return nil, err
 	}
-	var kinds []Kind
-	for _, entry := range entries {
-		if _, err := strconv.Atoi(entry.Name()); err != nil {
-			continue
-		}
-		comm, _ := os.ReadFile(filepath.Join(proc, entry.Name(), "comm")) // the process may have ended
-		name := strings.TrimSpace(string(comm))
-		kind := Classify(name)
-		if kind == "" || name == "nfsd" && exportsNothing(root) {
-			continue
-		}
-		if sharesNetwork(proc, entry.Name()) {
-			kinds = append(kinds, kind)
+
+	byKind := map[Kind][]processes.Process{}
+	for _, process := range running {
+		kind := Classify(process.Name)
+		if kind != "" && !(process.Name == "nfsd" && exportsNothing(root)) && process.SharesNetwork() {
+			byKind[kind] = append(byKind[kind], process)
 		}
 	}
 	if HasNVMeTarget(root) {
-		kinds = append(kinds, NVMe)
+		byKind[NVMe] = nil
 	}
-	slices.Sort(kinds)
-	return slices.Compact(kinds), nil
+
+	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+		found = append(found, describeServer(root, kind, byKind[kind]))
+	}
+	return found, nil
 }
 
 // HasNVMeTarget reports whether the kernel's NVMe target, which has no process, listens on a port.
@@ -90,19 +101,6 @@ func HasNVMeTarget(root string) bool {
 }
 
 func exportsNothing(root string) bool {
-	table, err := os.Stat(filepath.Join(root, "var/lib/nfs/etab"))
+	table, err := os.Stat(filepath.Join(root, nfsTable))
 	return err == nil && table.Size() == 0
-}
-
-// sharesNetwork compares a file of which each network namespace has its own. The link ns/net would need CAP_SYS_PTRACE.
-func sharesNetwork(proc, pid string) bool {
-	own, err := os.Stat(filepath.Join(proc, "self/net/dev"))
-	if err != nil {
-		return true
-	}
-	other, err := os.Stat(filepath.Join(proc, pid, "net/dev"))
-	if err != nil {
-		return os.IsPermission(err) // otherwise it has ended
-	}
-	return os.SameFile(own, other)
 }

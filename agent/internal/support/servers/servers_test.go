@@ -8,23 +8,33 @@ import (
 	"testing/fstest"
 )
 
+// Sockets at port 3260.
+const (
+	listener     = "0: 00000000:0CBC 00000000:0000 0A 0:0 0:0 0 0 0 4711\n"
+	remoteClient = "1: 0A01010A:0CBC 0A02020A:9000 01 0:0 0:0 0 0 0 4712\n"
+	localClient  = "1: 0A01010A:0CBC 0A01010A:9000 01 0:0 0:0 0 0 0 4712\n"
+)
+
 func TestListFindsOnlyServersOfThisHost(t *testing.T) {
 	for name, c := range map[string]struct {
-		process, exports string
-		isInContainer    bool
-		want             string
+		process, exports, sockets string
+		isInContainer             bool
+		want                      string
 	}{
-		"an OSD":               {process: "ceph-osd", want: "[Ceph]"},
+		"an OSD":               {process: "ceph-osd", want: "[{Ceph [] [] false}]"},
 		"an installed package": {process: "ceph-crash", want: "[]"},
-		"NFS":                  {process: "nfsd", exports: "/srv *(rw)\n", want: "[NFS]"},
+		"NFS":                  {process: "nfsd", exports: "/srv\ta(rw)\n/srv\tb(rw)\n/iso\t*(ro)\n", want: "[{NFS [/iso /srv] [] false}]"},
 		"NFS without exports":  {process: "nfsd", want: "[]"},
-		"iSCSI":                {process: "iscsi_np", want: "[iSCSI]"},
+		"an unknown port":      {process: "iscsi_np", want: "[{iSCSI [] [] false}]"},
+		"no client":            {process: "tgtd", sockets: listener, want: "[{iSCSI [] [] true}]"},
+		"a client":             {process: "tgtd", sockets: listener + remoteClient, want: "[{iSCSI [] [10.2.2.10] false}]"},
+		"a local client":       {process: "tgtd", sockets: listener + localClient, want: "[{iSCSI [] [] false}]"},
 		"a guest's server":     {process: "smbd", isInContainer: true, want: "[]"},
 	} {
 		root := t.TempDir()
 		err := os.CopyFS(root, fstest.MapFS{
 			"proc/7/comm": {Data: []byte(c.process + "\n")}, "proc/7/net/dev": {}, "proc/8/net/dev": {},
-			"var/lib/nfs/etab": {Data: []byte(c.exports)},
+			"var/lib/nfs/etab": {Data: []byte(c.exports)}, "proc/7/net/tcp": {Data: []byte(c.sockets)},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -40,4 +50,14 @@ func TestListFindsOnlyServersOfThisHost(t *testing.T) {
 			t.Errorf("%s: %v, %v; want %s", name, kinds, err, c.want)
 		}
 	}
+}
+
+func FuzzSockets(f *testing.F) {
+	f.Add(listener + remoteClient)
+	f.Fuzz(func(t *testing.T, table string) {
+		sockets := parseSockets(table)
+		if usage := sockets.FindUsage(3260); len(usage.Clients) > len(sockets) {
+			t.Errorf("%+v", usage)
+		}
+	})
 }

@@ -1,0 +1,62 @@
+package shutdown
+
+import (
+	"context"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/driver"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
+)
+
+const tasksTimeout = 8 * time.Second
+
+type taskList struct {
+	tasks []driver.Task
+	err   error
+}
+
+func (j *Judge) listTasks(ctx context.Context) (list taskList) {
+	if j.opts.ListTasks == nil {
+		return list
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, tasksTimeout)
+	defer cancel()
+	list.tasks, list.err = j.opts.ListTasks(ctx)
+	return list
+}
+
+func (l taskList) listObstacles(losesQuorum bool) (obstacles []api.ShutdownObstacle) {
+	add := func(id, text, remedy string) {
+		obstacles = append(obstacles, api.ShutdownObstacle{
+			ID: finding.NewID(reboot.Task, id), Cause: api.NeededByGuests, Risk: api.ShutdownHarmful, Text: text, Remedy: remedy,
+		})
+	}
+
+	if l.err != nil {
+		add("", "its running tasks are unknown ("+cleanText(l.err.Error())+")", "run `headroom doctor` on it")
+	}
+	const remedy = "wait until it has ended, or stop it"
+	for _, task := range l.tasks {
+		if !task.NeedsOnlyQuorum {
+			add(task.ID, cleanText(task.Text)+" is running", remedy)
+		} else if losesQuorum {
+			add(task.ID, cleanText(task.Text)+" is running, and needs the quorum", remedy)
+		}
+	}
+	return obstacles
+}
+
+// DescribeTask names a task that a power-off would abort now; empty: there is none.
+func (j *Judge) DescribeTask(ctx context.Context) string {
+	obstacles := j.listTasks(ctx).listObstacles(false)
+	if len(obstacles) == 0 {
+		return ""
+	}
+	return obstacles[0].Text
+}
+
+func cleanText(text string) string { return hostcall.CleanText(text, hostcall.MaxText) }
