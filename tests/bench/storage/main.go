@@ -2,6 +2,7 @@
 //
 //	make bench-storage
 //	make bench-storage ARGS='-only outage -out bin/storage.jsonl'
+//	make bench-storage ARGS='-only verdicts'
 //
 // Each part is in the file of its name.
 package main
@@ -49,8 +50,16 @@ func main() {
 		names = append(names, p.name)
 	}
 	runner.Main(runner.Benchmark[figures]{
-		Name: "storage", Title: "Shared storage", Summary: pageSummary, Parts: names, KeepsResults: true,
-		Measure: func(ctx context.Context, run *runner.Run) (figures, error) { return measureParts(ctx, run, &cases, o) },
+		Name: "storage", Title: "Shared storage", Summary: pageSummary, Parts: append(names, verdictsPart), KeepsResults: true,
+		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
+			if run.IsWhole() || !run.IsChosen(verdictsPart) {
+				return measureParts(ctx, run, &cases, o)
+			}
+			if run.IsChosen(names...) {
+				return nil, errors.New("-only verdicts has its own page, and cannot be combined with other parts")
+			}
+			return measureVerdicts(ctx, run, &runner.Cases[verdictResult]{File: cases.File, Match: cases.Match, Limit: cases.Limit}, o)
+		},
 	})
 }
 

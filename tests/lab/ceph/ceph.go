@@ -105,7 +105,7 @@ func (c *Cluster) writeConfig() error {
 const startMonitorScript = `ceph-authtool -C keyring
 key() { ceph-authtool keyring -g -n "$@"; }
 key mon. --cap mon 'allow *'
-key client.admin --cap mon 'allow *' --cap osd 'allow *' --cap mgr 'allow *'
+key client.admin --cap mon 'allow *' --cap osd 'allow *' --cap mgr 'allow *' --cap mds 'allow *'
 key client.libvirt --cap mon 'profile rbd' --cap osd 'profile rbd'
 key mgr.a --cap mon 'profile mgr' --cap osd 'allow *'
 for i in $(seq 0 "$3"); do key "osd.$i" --cap mon 'profile osd' --cap mgr 'profile osd' --cap osd 'allow *'; done
@@ -129,11 +129,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		daemons.Go(func() error { return c.createOSD(ctx, id) })
 	}
 	if o.HasManager {
-		daemons.Go(func() error {
-			// It has no Python modules, which saves most of its start and memory.
-			_, err := c.RunScript(ctx, o.Monitor, "ceph-mgr -i a >mgr.out 2>&1; ceph health mute MGR_MODULE_ERROR --sticky")
-			return err
-		})
+		daemons.Go(func() error { return c.StartManager(ctx) })
 	}
 	if err := daemons.Wait(); err != nil {
 		return nil, fmt.Errorf("start Ceph's daemons: %w", err)
