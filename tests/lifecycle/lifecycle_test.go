@@ -320,9 +320,7 @@ func playMode(c cluster) {
 func playNotifications(c cluster) {
 	const test = "headroom health --test-notification"
 	configure := func(m *Machine) {
-		m.Run("umask 077; echo 'smtp://" + c.hv1.Address() + "?from=headroom@example.org&to=team@example.org' >/etc/headroom/notify.url")
-		m.Run("grep -qx '.events.' /etc/headroom/headroom.toml || echo '[events]' >>/etc/headroom/headroom.toml")
-		m.Configure("events", "notify_url_file", `"/etc/headroom/notify.url"`)
+		m.Run("echo 'smtp://" + c.hv1.Address() + "?from=headroom@example.org&to=team@example.org' | headroom config set-notify-url")
 		m.Run("systemctl reload headroom")
 	}
 	awaitSuccess := func(script string) {
@@ -342,10 +340,10 @@ func playNotifications(c cluster) {
 
 	c.hv1.Run("PYTHONUNBUFFERED=1 aiosmtpd -n -l " + c.hv1.Address() + ":25 >/run/mail 2>&1 &")
 	awaitSuccess("ss -ltn | grep ':25 '")
-	c.hv2.Run("systemctl restart headroom") // it retries at once
-	awaitSuccess("grep 'WARNING history_damaged on hv2' /run/mail")
 	c.hv2.Run("rm -r /var/lib/headroom/history.damaged; systemctl restart headroom")
 	awaitSuccess("grep 'RESOLVED history_damaged on hv2' /run/mail")
+	// The end includes the beginning, unless a retry has just delivered that. Mail wraps long lines with "=".
+	awaitSuccess(`tr -d '=\r\n' </run/mail | grep -E 'WARNING history_damaged on hv2|history.damaged .raised at'`)
 	c.AwaitWhole()
 	c.Admin.Run("headroom cert operator ann; " + test)
 	c.expectText(c.hv1.Run("cat /run/mail"), "test from hv1", "test from hv2", "test from hv3")

@@ -51,7 +51,8 @@ func (h *testHost) start() {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.Notifier, err = Open(Options{GatherTime: time.Second, Name: name, Mesh: h.node, Hosts: inventory, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
+	h.Notifier, err = Open(Options{Name: name, Mesh: h.node, Hosts: inventory, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
+		GatherTime:   time.Second,
 		ListProblems: func() []api.HealthProblem { return []api.HealthProblem{lastingWarning, lastingCritical} },
 		Settings:     func() config.Events { return h.settings }, ReadTarget: func(string) (target.Target, error) { return h, nil }})
 	if err != nil {
