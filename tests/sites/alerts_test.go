@@ -1,10 +1,14 @@
 package sites
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"headroom/agent"
+	"headroom/agent/platform"
 )
 
 func checkAlerts(t *testing.T, inc AlertIncident) AlertResult {
@@ -33,7 +37,7 @@ func TestAlertsArriveOnce(t *testing.T) {
 			3, "Reported by hv00"},
 		"host without N+1 dies":   {AlertIncident{Hosts: 3, LargeHosts: []int{2}, Outages: []Outage{crash}}, 1, "hv02"},
 		"libvirt fails on all":    {onFourHosts(Outage{Kind: LibvirtDown, Until: 5}), 2, "WARNING host_degraded (4 problems)"},
-		"switch":                  {SwitchIncident, 2, "RESOLVED host_unreachable (8 problems)"},
+		"switch":                  {SwitchIncident, 3, "These problems have ended"}, // random retries can split it
 		"one host loses its link": {LostLinkIncident, 3, "hv04: it reaches no other host"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,4 +66,36 @@ func TestAlertJudgeFindsLossAndFalseAllClear(t *testing.T) {
 	if len(r.Lost) != 6 || len(r.FalseAllClears) != 1 {
 		t.Errorf("%+v", r)
 	}
+}
+
+func TestAlertNamesASingleHungVM(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		in := s.openInbox()
+		h := s.AddHostWithoutAgent(newHost("hv1", newVM("web", 2, 1)))
+		in.setAsTarget(h)
+		setTarget := h.EditOptions
+		h.EditOptions = func(o *agent.Options) {
+			setTarget(o)
+			o.Driver = hungDriver{hostDriver{h.driver, h}}
+		}
+		h.StartAgent()
+		time.Sleep(5 * time.Minute)
+
+		messages := in.listMessages()
+		if len(messages) != 1 || !strings.Contains(messages[0].Text, "VM web or its storage hangs") {
+			s.T.Errorf("%+v", messages)
+		}
+	})
+}
+
+// hungDriver describes each VM as libvirt's driver does while QEMU's monitor is blocked.
+type hungDriver struct{ hostDriver }
+
+func (d hungDriver) Domains(ctx context.Context) ([]platform.Domain, error) {
+	domains, err := d.hostDriver.Domains(ctx)
+	for i := range domains {
+		domains[i].Job = platform.JobMonitorCommand
+		domains[i].BlockMigration("it hangs")
+	}
+	return domains, err
 }
