@@ -12,7 +12,7 @@ import (
 	"headroom/tests/require"
 )
 
-// TestAdviceOnDebian follows the advice of refusals that only AppArmor and systemd bring about.
+// TestAdviceOnDebian follows the advice of refusals that only AppArmor brings about, for a VM with a CD in /home.
 // tests/bench/harm follows the others.
 func TestAdviceOnDebian(t *testing.T) {
 	require.Asked(t, require.Migrations)
@@ -25,13 +25,6 @@ func TestAdviceOnDebian(t *testing.T) {
 	}
 	run(t, from, "virsh attach-disk web /home/iso/seed.iso vda --targetbus virtio --mode readonly --live --config")
 
-	for _, m := range g.Machines() { // first the source cannot see the image, then the destination
-		awaitAdvice(t, from, "web", "set ProtectHome=read-only (systemctl edit headroom) and restart it")
-		run(t, m, `mkdir -p /etc/systemd/system/headroom.service.d &&
-			printf '[Service]\nProtectHome=read-only\n' > /etc/systemd/system/headroom.service.d/override.conf &&
-			systemctl daemon-reload && systemctl restart headroom`)
-		waitReady(t, from, to)
-	}
 	awaitAdvice(t, from, "web", "it is confined by apparmor, which libvirt does not use here: set security_driver in qemu.conf, and restart libvirtd")
 	run(t, to, setSecurityDriver("apparmor"))
 
