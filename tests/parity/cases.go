@@ -116,7 +116,7 @@ var otherCases = []Case{
 	{Name: "other-lifecycle", domain: "<on_crash>coredump-restart</on_crash><pm><suspend-to-mem enabled='no'/><suspend-to-disk enabled='no'/></pm>"},
 	{Name: "other-metadata", domain: "<title>Büro &amp; Lager</title><metadata><app:role xmlns:app='urn:example'>web</app:role></metadata>"},
 	{Name: "other-no-security-label", domain: "<seclabel type='none'/>"},
-	{Name: "other-transient", change: "virsh undefine $vm"},
+	{Name: "other-transient", isTransient: true, change: "virsh undefine $vm"},
 	{Name: "other-long-name.production.eu-central.example.org"},
 }
 

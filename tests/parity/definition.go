@@ -34,7 +34,8 @@ type Case struct {
 	// prepare runs on both hosts before the VM starts, and undo after its removal.
 	prepare, undo string
 	// change runs on the VM's first host once it runs.
-	change string
+	change      string
+	isTransient bool
 }
 
 // Group returns the part of the definition that the case varies.

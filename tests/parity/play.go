@@ -90,6 +90,11 @@ func (g *guest) preview(ctx context.Context) (obstacles []obstacle, err error) {
 		if err := g.site.cluster.CheckIdle(ctx); err != nil {
 			return err
 		}
+		listed, err := g.peer.Client.VMs(ctx)
+		if err != nil || slices.ContainsFunc(listed, func(vm api.VM) bool { return vm.Name == g.Name }) {
+			return cmp.Or(err, errors.New("the agent of its previous host still lists it"))
+		}
+
 		answer, err := g.host.Client.Destinations(ctx, g.Name)
 		if err != nil {
 			return err
@@ -115,12 +120,27 @@ func (g *guest) preview(ctx context.Context) (obstacles []obstacle, err error) {
 	return obstacles, err
 }
 
+// migrateWithHeadroom asks once more if the destination refuses: a momentary obstacle can arise after the preview.
+// It never repeats a migration that has begun.
 func (g *guest) migrateWithHeadroom(ctx context.Context) (failure string, err error) {
-	return g.migrate(ctx, "headroom migrate $vm --wait --to "+g.peer.Host.Name())
+	command := "headroom migrate $vm --wait --to " + g.peer.Host.Name()
+	failure, err = g.migrate(ctx, command)
+	if err != nil || !strings.Contains(failure, "no host accepts it") {
+		return failure, err
+	}
+
+	if _, err := g.preview(ctx); err != nil {
+		return "", err
+	}
+	return g.migrate(ctx, command)
 }
 
 func (g *guest) migrateWithVirsh(ctx context.Context) (failure string, err error) {
-	return g.migrate(ctx, "virsh migrate --live --p2p --persistent --undefinesource $vm "+g.peer.Host.URI())
+	command := "virsh migrate --live --p2p $vm " + g.peer.Host.URI()
+	if !g.isTransient {
+		command += " --persistent --undefinesource"
+	}
+	return g.migrate(ctx, command)
 }
 
 // migrate returns the output of a command that fails. Either way it checks the guest.
@@ -137,8 +157,8 @@ func (g *guest) migrate(ctx context.Context, command string) (failure string, er
 	return failure, nil
 }
 
-// acceptCommand matches the only remedy that changes neither the host nor the VM.
-var acceptCommand = regexp.MustCompile("`(headroom accept [^`]+)`")
+// remedyPattern matches the advised commands that change only one VM, and need no restart of it.
+var remedyPattern = regexp.MustCompile("`(headroom accept [^`]+|virsh dumpxml [^`]+ virsh define /dev/stdin)`")
 
 // followRemedies runs the printed commands, and then migrates the VM. It returns why that did not work.
 func (g *guest) followRemedies(ctx context.Context) (deadEnd string, err error) {
@@ -148,7 +168,7 @@ func (g *guest) followRemedies(ctx context.Context) (deadEnd string, err error) 
 	}
 
 	for _, o := range obstacles {
-		commands := acceptCommand.FindAllStringSubmatch(o.Text+o.Fix, -1)
+		commands := remedyPattern.FindAllStringSubmatch(o.Text+o.Fix, -1)
 		if len(commands) == 0 {
 			return "it prints no command for this VM alone", nil
 		}

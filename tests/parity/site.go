@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"time"
 
 	"headroom/tests/cluster"
@@ -53,16 +55,10 @@ func (s *Site) templatePath() string { return filepath.Join(s.storage.Dir(), "pa
 // Play starts the VMs of a few cases on alternate hosts, starts new agents, and migrates each VM there and back.
 // A case that could not be played has no outcome, and is named in the error.
 func (s *Site) Play(ctx context.Context, cases []Case) (map[string]Outcome, error) {
-	errs := []error{s.cluster.Kill()}
-	var guests []*guest
-	for i := range cases {
-		g := &guest{Case: &cases[i], site: s, host: s.cluster.Nodes[i%2], peer: s.cluster.Nodes[1-i%2]}
-		if err := g.create(ctx); err != nil {
-			errs = append(errs, fmt.Errorf("create %s: %w", g.Name, err), g.remove(ctx))
-			continue
-		}
-		guests = append(guests, g)
+	if err := s.cluster.Kill(); err != nil {
+		return nil, err
 	}
+	guests, errs := s.createGuests(ctx, cases)
 
 	startErr := s.cluster.Reset(ctx, cluster.StorageSettings())
 	outcomes := map[string]Outcome{}
@@ -77,6 +73,27 @@ func (s *Site) Play(ctx context.Context, cases []Case) (map[string]Outcome, erro
 		errs = append(errs, g.remove(ctx))
 	}
 	return outcomes, errors.Join(append(errs, startErr)...)
+}
+
+// createGuests returns the VMs that have started, and why the others have not.
+func (s *Site) createGuests(ctx context.Context, cases []Case) ([]*guest, []error) {
+	guests := make([]*guest, len(cases))
+	errs := make([]error, len(cases))
+
+	var creating sync.WaitGroup
+	for i := range cases {
+		creating.Go(func() {
+			g := &guest{Case: &cases[i], site: s, host: s.cluster.Nodes[i%2], peer: s.cluster.Nodes[1-i%2]}
+			if err := g.create(ctx); err != nil {
+				errs[i] = errors.Join(fmt.Errorf("create %s: %w", g.Name, err), g.remove(ctx))
+				return
+			}
+			guests[i] = g
+		})
+	}
+	creating.Wait()
+
+	return slices.DeleteFunc(guests, func(g *guest) bool { return g == nil }), errs
 }
 
 // stepLimit ends a command or a wait.

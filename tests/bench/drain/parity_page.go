@@ -18,7 +18,7 @@ const paritySummary = "Whether headroom migrates the VMs that `virsh migrate` do
 	"with them at hand, so the percentage does not predict a site's."
 
 const parityFiguresSummary = "A refusal is needless if virsh migrates the VM unharmed, and headroom by default does not. " +
-	"The percentage is of the migratable VMs. Such a refusal is a dead end unless it prints a `headroom accept` command after which the VM migrates. " +
+	"The percentage is of the migratable VMs. Such a refusal is a dead end unless it prints a command for that VM alone, after which the VM migrates. " +
 	"A preview is broken if it approves a migration that fails."
 
 func (r *parityResults) fillPage(page *report.Page) {
