@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/tests/checkout"
 	"headroom/tests/cluster"
 	"headroom/tests/require"
-	"headroom/tests/checkout"
 )
 
 // maintainAll fails unless its command has run for all three hosts, each time on an empty one.

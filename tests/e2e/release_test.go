@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"headroom/tests/checkout"
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
 	"headroom/tests/require"
-	"headroom/tests/checkout"
 )
 
 // TestReleasesWorkTogether runs each release on one host. Its planner sends a VM to a newer

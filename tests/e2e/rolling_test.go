@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"headroom/tests/require"
 	"headroom/tests/checkout"
+	"headroom/tests/require"
 )
 
 // startPinned starts a VM whose boot sector waits for the ACPI power button, and then powers off.

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/internal/support/qemusocket"
 	"headroom/agent/platform"
 )
@@ -29,7 +30,7 @@ func (d *Driver) prepareTunnel() error {
 
 // usesTunnel reports whether a live migration of a VM goes through the agents. The VM's own host decides that.
 func usesTunnel(h platform.Hardware) bool {
-	return slices.ContainsFunc(h.Claims, func(c platform.Claim) bool { return c.Kind == "tunnel" })
+	return slices.ContainsFunc(h.Claims, func(c platform.Claim) bool { return c.Kind == safety.KindTunnel })
 }
 
 // newTunnelCheck returns a function that blocks a running VM for which no tunnel can be opened.
