@@ -31,6 +31,10 @@ func (a *Agent) openGate() (err error) {
 }
 
 func (a *Agent) openAccepted() (err error) {
+	if a.opts.sharesProcess { // an assessment leaves no agent on which to run `headroom accept`
+		return nil
+	}
+
 	a.accepted, err = accepted.Open(a.opts.Journal, a.opts.Name)
 	return err
 }

@@ -59,6 +59,8 @@ func (c *Cluster) FindSurplusUntil(losses *Losses, peaks HourlyPeaks, isLate fun
 			s.expectsRefusals = s.expectsRefusals || m.IsBound && !m.IsTied
 		}
 	}
+	s.expectsRefusals = s.expectsRefusals || c.hasBoundFinding(s.isBound)
+
 	var out Surplus
 	var off []planner.HostID
 	off, out.Limit = s.addConfirmedHosts(c, nil)
@@ -253,7 +255,7 @@ func (h *host) whyNotEmptied() string {
 // describeShortage returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
 func (s *failoverCheck) describeShortage(c *Cluster, off []planner.HostID) (lacks string) {
 	gone := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return !slices.Contains(off, h.ID) })
-	migrations, lacks := s.packCase(c, lossCase{lost: gone}).listMigrations(isAnyUnit)
+	migrations, lacks := s.packMigrations(c, gone).listMigrations(isAnyUnit)
 	if lacks != "" {
 		return lacks
 	}

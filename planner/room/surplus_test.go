@@ -114,3 +114,20 @@ func TestSurplusLeavesCapacityForOlderPeaks(t *testing.T) {
 		}
 	}
 }
+
+func TestSurplusHostIsEmptiedByMigration(t *testing.T) {
+	onlyBoots := func(questions []Question) []string {
+		refusals := make([]string, len(questions))
+		for i, q := range questions {
+			if q.VM.Need.Name == "a0" && !q.IsBoot {
+				refusals[i] = "its CPU is older"
+			}
+		}
+		return refusals
+	}
+
+	s := findSurplus(clusterOf(newHosts(1, 0.1, 0.1)...).WithComparer(onlyBoots))
+	if fmt.Sprint(s.Always) != "[b c]" {
+		t.Errorf("got %+v", s)
+	}
+}

@@ -36,10 +36,10 @@ func withNewerFirstNode(t *testing.T, mock http.Handler) http.Handler {
 	})
 }
 
-func assessVMOnNewerNode(t *testing.T, cpuType string) agentless.Result {
+func assessVMOnNewerNode(t *testing.T, setting, value string) agentless.Result {
 	c := Standalone{Nodes: 3, Version: 9}.buildCluster()
 	g := &guest{vmid: 100, node: "pve1", cores: 2, meanCPU: 0.1, peakCPU: 1, memoryMiB: 1024, usedMiB: 1024, process: &process{pid: c.inventPID()}}
-	g.config = object{"name": "web", "memory": "1024", "cores": 2, "cpu": cpuType}
+	g.config = object{"name": "web", "memory": "1024", "cores": 2, setting: value}
 	configureDisk(g, &judge.Guest{}, judge.Ceph)
 	c.guests[g.vmid] = g
 	for _, node := range c.nodes {
@@ -63,7 +63,7 @@ func TestFailoverNeedsABootAndADrainAMigration(t *testing.T) {
 		"Skylake-Server": {failsOver: true, drains: true, isUncertain: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			result := assessVMOnNewerNode(t, cpuType)
+			result := assessVMOnNewerNode(t, "cpu", cpuType)
 
 			got := verdict{
 				failsOver:   result.Capacity.Fits,

@@ -92,6 +92,9 @@ func TestTagsOfProxLBAreRules(t *testing.T) {
 			object{"tags": "plb_affinity_shop;plb_pin_gone"},
 			object{"tags": "plb_affinity_shop;plb_anti_affinity_dns"},
 			object{"tags": "plb_anti_affinity_dns"},
+			object{"tags": "plb_exclude_fw"},
+			object{"tags": "plb_exclude_fw;plb_include_mail"},
+			object{"tags": "plb_include_mail"},
 		)
 
 		report, err := s.clientOf("h1").CheckRules(s.ctx, "")
@@ -106,6 +109,8 @@ func TestTagsOfProxLBAreRules(t *testing.T) {
 			"vm102 must run with vm103 (tag plb_affinity_shop) holds",
 			"vm102 should run on gone (tag plb_pin_gone) unmatched",
 			"vm104 must run apart from group:plb_anti_affinity_dns (tag plb_anti_affinity_dns) broken",
+			"vm105 must run apart from group:plb_exclude_fw (tag plb_exclude_fw) broken",
+			"vm107 must run with vm106 (tag plb_include_mail) holds",
 		} {
 			if !slices.Contains(got, want) {
 				t.Errorf("%q is not in %q", want, got)

@@ -28,7 +28,7 @@ const (
 
 const (
 	// KindFinding is the claim of a finding. Place is its kind, Detail its description, and Value a digest of its content.
-	KindFinding = "finding"
+	KindFinding = finding.ClaimKind
 	// KindCurrentChecks is the claim of a guest that a destination up to release 0.7.0 would approve, and then reject.
 	KindCurrentChecks = "current-checks"
 )
@@ -47,6 +47,16 @@ func ClaimFinding(dom *platform.Domain, kind finding.Kind, description, content 
 
 // TooOldForFindings refuses a guest for which NeedsCurrentChecks is true.
 const TooOldForFindings = "its agent is too old to check this guest's settings: upgrade headroom there"
+
+// DescribeOldDestination is TooOldForFindings with the guest's first finding, if it has one.
+func DescribeOldDestination(need *planner.Need) string {
+	for _, claim := range need.Hardware.Claims {
+		if claim.Kind == KindFinding {
+			return fmt.Sprintf("%s (%.200s)", TooOldForFindings, claim.Detail)
+		}
+	}
+	return TooOldForFindings
+}
 
 // NeedsCurrentChecks reports whether a guest has claims that a destination must not ignore.
 func NeedsCurrentChecks(need *planner.Need) bool {

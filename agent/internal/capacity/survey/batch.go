@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/internal/cluster/hostcall"
@@ -92,14 +93,28 @@ func (s *Surveyor) callCompare(ctx context.Context, host planner.HostID, batch [
 		return nil, errors.New("its answer is malformed")
 	}
 	for i := range answers {
-		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
+		answers[i].Problem = shortenRefusals(answers[i].Problem)
 		answers[i].Unchecked = safety.ReadUnchecked(&batch[i].Need, answers[i].ChecksAccess, answers[i].Unchecked)
 		if !batch[i].IsNew && !answers[i].ChecksFindings && safety.NeedsCurrentChecks(&batch[i].Need) {
-			answers[i].Problem = safety.TooOldForFindings
+			answers[i].Problem = safety.DescribeOldDestination(&batch[i].Need)
 		}
 		if answers[i].Method != batch[i].Need.Method {
 			answers[i].Problem = "its agent only migrates running VMs: upgrade it"
 		}
 	}
 	return answers, nil
+}
+
+// shortenRefusals leaves out whole refusals if it can, because each may end with a command.
+func shortenRefusals(joined string) string {
+	const separator, more = "; ", "; and more"
+	if len(joined) <= hostcall.MaxText {
+		return joined
+	}
+
+	end := strings.LastIndex(joined[:hostcall.MaxText-len(more)], separator)
+	if end < 0 {
+		return room.CutText(joined, hostcall.MaxText)
+	}
+	return joined[:end] + more
 }

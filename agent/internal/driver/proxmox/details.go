@@ -250,7 +250,7 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	}
 	if i := slices.Index(devices, "clipboard=vnc"); i >= 0 {
 		devices = slices.Delete(devices, i, i+1)
-		dom.BlockMigration("its machine version cannot migrate with clipboard=vnc: remove that from its display, and restart it")
+		blockLiveMigration(dom, "its machine version cannot migrate with clipboard=vnc: remove that from its display, and restart it")
 	}
 	if slices.Sort(devices); len(devices) > 0 {
 		dom.Block("it uses devices of this node: " + strings.Join(slices.Compact(devices), ", "))

@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"headroom/agent/internal/driver/managed"
@@ -103,6 +104,21 @@ func TestGroupIsANodeAffinity(t *testing.T) {
 		}
 		if allowed != want {
 			t.Errorf("%+v allows %q, want %q", group, allowed, want)
+		}
+	}
+}
+
+// A drain hands a VM over to HA if HA's own rule is the reason why it stays.
+func TestRuleOfHAHidesNoLiveBlocker(t *testing.T) {
+	for want, api := range map[string]answers{
+		"clipboard=vnc": {"migrate": `{"running":1,"local_resources":["clipboard=vnc"]}`},
+		"virtio-gl":     {"config": `{"vga":"virtio-gl"}`},
+	} {
+		api["ha"], api["rules"] = haStatus("a", "active"), nodeRule("a:2,b:1", 0)
+
+		dom := readFirst(t, newNode(t, api))
+		if !strings.Contains(dom.MigrationBlocker, want) || !dom.CanFailOver {
+			t.Errorf("%s: stays for %q, can fail over: %v", want, dom.MigrationBlocker, dom.CanFailOver)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // applyProxLB translates the tags of the balancer ProxLB. As there, only the beginning of a tag selects its kind,
-// and the whole tag names its group.
+// and the whole tag names its group. ProxLB 1.0 calls affinity "include", and anti-affinity "exclude".
 func (c *cluster) applyProxLB(dom *platform.Domain, g *guest, written map[string][]api.Rule) {
 	for _, tag := range splitTags(string(g.Tags)) {
 		origin := "tag " + tag
@@ -20,9 +20,9 @@ func (c *cluster) applyProxLB(dom *platform.Domain, g *guest, written map[string
 			dom.BlockMigration("its " + origin + " excludes it from all migrations: remove the tag")
 		case strings.HasPrefix(tag, "plb_pin_") && tag != "plb_pin_":
 			written[origin] = []api.Rule{c.translatePin(strings.TrimPrefix(tag, "plb_pin_"))}
-		case strings.HasPrefix(tag, "plb_anti_affinity"):
+		case strings.HasPrefix(tag, "plb_anti_affinity"), strings.HasPrefix(tag, "plb_exclude_"):
 			written[origin] = []api.Rule{c.translateAntiAffinity(g, tag)}
-		case strings.HasPrefix(tag, "plb_affinity"):
+		case strings.HasPrefix(tag, "plb_affinity"), strings.HasPrefix(tag, "plb_include_"):
 			for _, name := range c.listOthersWithTag(g, tag) {
 				written[origin] = append(written[origin], api.Rule{Kind: "affinity", Level: "must", Value: name})
 			}

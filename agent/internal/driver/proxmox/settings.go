@@ -130,7 +130,8 @@ func (u *hostUse) addToDomain(dom *platform.Domain, config map[string]word) {
 	claimStorages(dom, u.storages)
 	safety.ClaimRaw(dom, u.rawKey, string(config[u.rawKey]), u.raw)
 	if u.hasVirGL && dom.State != platform.ShutOff {
-		dom.Block("its display virtio-gl cannot migrate live: choose another display and restart it, or shut it down and use --offline")
+		safety.ClaimFile(dom, "/dev/dri", "vga")
+		blockLiveMigration(dom, "its display virtio-gl cannot migrate live: choose another display and restart it, or shut it down and use --offline")
 	}
 	const howToAllow = "if that does no harm, give the VM the tag " + tagPrefix + "private-networks.leave"
 	for _, bridge := range slices.Sorted(maps.Keys(u.bridges)) {
