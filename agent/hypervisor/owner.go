@@ -3,6 +3,8 @@ package hypervisor
 import (
 	"encoding/xml"
 	"strings"
+
+	"headroom/agent/internal/support/shell"
 )
 
 // otherManagers are the programs that run VMs through libvirt and decide themselves
@@ -39,6 +41,7 @@ func managerOf(metadata string) string {
 func checkPersistent(d *Domain) {
 	if d.State.Live() && !d.Persistent {
 		d.Block("it is transient, as VMs of Pacemaker and other managers are, which would start it again here: " +
-			"if no other program manages it, make it persistent with `virsh define`")
+			"if no other program manages it, make it persistent with " +
+			"`virsh dumpxml --inactive --security-info " + shell.Quote(d.Name) + " | virsh define /dev/stdin`")
 	}
 }
