@@ -76,3 +76,21 @@ func TestFailoverNeedsABootAndADrainAMigration(t *testing.T) {
 		})
 	}
 }
+
+// Proxmox VE counts the vCPUs that could be plugged in, and its own check of a migration does not compare them.
+func TestNodeNeedsAsManyCPUsAsTheVM(t *testing.T) {
+	for sockets, wantsFit := range map[int]bool{1: true, 2: false} {
+		simulate(t, equalNodes, func(s *simulation) {
+			s.startVMsWith(object{"sockets": sockets, "cores": judge.NodeCores, "vcpus": 2})
+
+			capacity, err := s.clientOf("h0").Capacity(s.ctx)
+			s.failOn(err)
+			plan := s.previewFirstNode()
+			_, err = s.clientOf("h0").Migrate(s.ctx, "vm100", "h1")
+
+			if capacity.Fits != wantsFit || plan.Fits != wantsFit || (err == nil) != wantsFit {
+				t.Errorf("%d sockets: %s %+v, %v", sockets, capacity.Summary(), plan.Moves, err)
+			}
+		})
+	}
+}

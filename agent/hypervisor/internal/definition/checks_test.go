@@ -8,7 +8,8 @@ import (
 func TestElementsOfLibvirt12AreKnown(t *testing.T) {
 	for _, part := range []string{"<cputune><energytune vcpus='0'/></cputune>", "<iommufd enabled='yes'/>",
 		"<devices><memory model='virtio-mem'><driver iommu='on'/></memory></devices>"} {
-		if found, err := Inspect("<domain type='kvm'><name>web</name>" + part + "</domain>"); err != nil || found[0].Blocker+found[0].LiveBlocker != "" || len(found[0].Doubts) > 0 {
+		found, err := Inspect("<domain type='kvm'><name>web</name>" + part + "</domain>")
+		if err != nil || found[0].Blocker+found[0].LiveBlocker != "" || len(found[0].Doubts) > 0 {
 			t.Errorf("%+v, %v", found, err)
 		}
 	}

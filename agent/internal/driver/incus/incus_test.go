@@ -145,6 +145,18 @@ func TestWhatKeepsAVMHereIsSaidWithItsRemedy(t *testing.T) {
 	}
 }
 
+func TestFailoverFollowsTheHealingOfIncus(t *testing.T) {
+	for how, want := range map[string]bool{"migrate": true, "stop": false} {
+		in := newWeb()
+		in.Config["cluster.evacuate"] = how
+		m, _ := newFake(t, in)
+
+		if d := readFirst(t, m); d.Migratable || d.CanFailOver != want {
+			t.Errorf("%s: stays for %q, can fail over: %v", how, d.MigrationBlocker, d.CanFailOver)
+		}
+	}
+}
+
 func TestVMWaitsUntilItsProjectAndNetworkAreKnown(t *testing.T) {
 	const known, ownNetworks = `[{"name":"shop"}]`, `[{"name":"shop","config":{"features.networks":"true"}}]`
 	for _, c := range []struct{ projects, network, job string }{

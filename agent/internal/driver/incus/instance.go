@@ -264,9 +264,17 @@ func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
 	if in.IsEphemeral {
 		dom.Block("it is ephemeral, so Incus would delete it when its migration stops it at this host")
 	}
-	if how := in.Config["cluster.evacuate"]; how != "" && how != "auto" && how != "live-migrate" {
-		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))
+
+	how := in.Config["cluster.evacuate"]
+	why := fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto"))
+	switch how {
+	case "", "auto", "live-migrate":
+	case "migrate": // Incus restarts it elsewhere after a failure
+		dom.BlockMigration(why)
+	default:
+		dom.Block(why)
 	}
+
 	if at, ok := m.backedUp.Load(in.domainReference()); ok && time.Since(at.(time.Time)) < backupsAge {
 		dom.BlockMigration(describeBackups(in.domainReference()))
 	} else if ok {

@@ -36,7 +36,9 @@ type Driver struct {
 	vanished chan sighting // VMs that others may have moved away
 	ended    driver.EndedGuests
 	info     atomic.Pointer[platform.HostInfo]
-	underWay atomic.Pointer[underWay]
+	// onlineCPUs is the last count that compareCPUCount has read.
+	onlineCPUs atomic.Int64
+	underWay   atomic.Pointer[underWay]
 
 	mu      sync.Mutex
 	records map[planner.VMID]record   // as in the journal; guarded by mu
@@ -183,7 +185,7 @@ func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []strin
 		return []string{info.Maintenance}
 	}
 	verdict := safety.Check(ctx, driver.HardwareOf(&need).Claims, d.manager)
-	return slices.Concat(verdict.Problems, d.manager.Compare(&need), d.agent.Accepted.CheckNeed(&need))
+	return slices.Concat(verdict.Problems, d.manager.Compare(&need), d.compareCPUCount(&need), d.agent.Accepted.CheckNeed(&need))
 }
 
 // Guard is the same for all VMs.

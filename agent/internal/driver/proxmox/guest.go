@@ -266,7 +266,7 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 		dom.Job = "its lock " + g.Lock
 	}
 	if m.hasStaleLock(g) {
-		dom.Block(describeStaleLock(vmid, c.node))
+		dom.BlockMigration(describeStaleLock(vmid, c.node)) // HA removes the lock in a failover
 	}
 	if state := c.stateOf(g); state != "running" {
 		if err := checkState(state, vmid); err != nil && g.Lock == "" { // a task may halt it for a while

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"headroom/agent/internal/driver/managed"
@@ -17,6 +18,10 @@ var containerDeviceKey = regexp.MustCompile(`^dev\d+$`)
 
 // claimHardware records the CPUs, huge pages and devices that a guest needs of a node.
 func claimHardware(dom *platform.Domain, config map[string]word) {
+	if !isContainer(dom.Reference) {
+		managed.RequireCPUs(dom, countMaxVCPUs(config))
+	}
+
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		value := string(config[key])
 		switch {
@@ -30,6 +35,13 @@ func claimHardware(dom *platform.Domain, config map[string]word) {
 			managed.BindToNodes(dom, key, findProperty(value, "hostnodes"))
 		}
 	}
+}
+
+// countMaxVCPUs includes the vCPUs that are not plugged in. An absent setting means 1.
+func countMaxVCPUs(config map[string]word) int {
+	sockets, _ := strconv.Atoi(string(cmp.Or(config["sockets"], config["smp"])))
+	cores, _ := strconv.Atoi(string(config["cores"]))
+	return max(1, sockets) * max(1, cores)
 }
 
 // blockLiveMigration keeps a VM whose hardware QEMU cannot migrate. The reason replaces that of an HA rule,

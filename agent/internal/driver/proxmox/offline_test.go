@@ -120,7 +120,7 @@ func TestDoctorWarnsOfAStrayProcess(t *testing.T) {
 func TestStaleLockIsNothingToWaitFor(t *testing.T) {
 	m := newNode(t, answers{"qemu": `[{"vmid":100,"pid":7,"lock":"migrate"}]`})
 	m.noteStaleLock("100")
-	if dom := readFirst(t, m); dom.Job != "" || !strings.Contains(dom.MigrationBlocker, "qm unlock 100") {
+	if dom := readFirst(t, m); dom.Job != "" || !dom.CanFailOver || !strings.Contains(dom.MigrationBlocker, "qm unlock 100") {
 		t.Errorf("%+v", dom)
 	}
 }
