@@ -156,7 +156,7 @@ func TestAssessmentNamesWhatIsWrongOrUnknown(t *testing.T) {
 			c.guests[101].removeBridge()
 			editSecondNode(func(h *hardware) { h.lacksBridge = true })(c)
 		}, "there is no bridge vmbr0", false},
-		"other vendor":     {editSecondNode(func(h *hardware) { h.isAMD = true }), "AuthenticAMD", false},
+		"other vendor":     {editSecondNode(func(h *hardware) { h.isAMD = true }), "AuthenticAMD", true}, // it boots there
 		"ZFS in version 9": {withLargeZFSCache(9), "<nil> [] [] []", true},
 		"ZFS in version 8": {withLargeZFSCache(8), "may suffice for the failure of pve1.", false},
 		"snippet":          {withSetting("hookscript", "local:snippets/hook.sh"), "assumed to have those of vm100.", true},
