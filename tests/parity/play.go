@@ -17,7 +17,7 @@ import (
 // errHarmed marks the errors of checkUnharmed.
 var errHarmed = errors.New("the guest is harmed")
 
-// playRoundTrip returns the outcome of the first migration that headroom does not complete by default.
+// playRoundTrip returns the outcome of the first migration that headroom does not complete by default. The caller holds Site.turn.
 func (g *guest) playRoundTrip(ctx context.Context) (Outcome, error) {
 	var o Outcome
 	err := g.playLeg(ctx, &o)
@@ -151,6 +151,8 @@ func (g *guest) migrate(ctx context.Context, command string) (failure string, er
 		g.host, g.peer = g.peer, g.host
 	}
 
+	g.site.turn.Unlock() // the check mostly waits
+	defer g.site.turn.Lock()
 	if err := g.checkUnharmed(ctx); err != nil {
 		return failure, fmt.Errorf("%w: %w", errHarmed, err)
 	}

@@ -21,6 +21,8 @@ type Site struct {
 	cluster    *cluster.Cluster
 	storage    *lab.Host
 	bootSector []byte
+	// turn lets one VM at a time preview and migrate, so that none is refused because of another.
+	turn sync.Mutex
 }
 
 // NewSite prepares a cluster. Its last host serves the shared storage.
@@ -62,17 +64,27 @@ func (s *Site) Play(ctx context.Context, cases []Case) (map[string]Outcome, erro
 
 	startErr := s.cluster.Reset(ctx, cluster.StorageSettings())
 	outcomes := map[string]Outcome{}
-	for _, g := range guests {
-		if startErr == nil {
+	var playing sync.WaitGroup
+	removals := make([]error, len(guests))
+	for i, g := range guests {
+		playing.Go(func() {
+			defer func() { removals[i] = g.remove(ctx) }()
+			if startErr != nil {
+				return
+			}
+
+			s.turn.Lock()
+			defer s.turn.Unlock()
 			outcome, err := g.playRoundTrip(ctx)
 			if err == nil {
 				outcomes[g.Name] = outcome
 			}
 			errs = append(errs, err)
-		}
-		errs = append(errs, g.remove(ctx))
+		})
 	}
-	return outcomes, errors.Join(append(errs, startErr)...)
+	playing.Wait()
+
+	return outcomes, errors.Join(startErr, errors.Join(errs...), errors.Join(removals...))
 }
 
 // createGuests returns the VMs that have started, and why the others have not.

@@ -19,7 +19,7 @@ import (
 const parityPart = "parity"
 
 // parityBatch is how many VMs share one start of the agents.
-const parityBatch = 8
+const parityBatch = 12
 
 // parityResult is the outcome of a case with one version of libvirt.
 type parityResult struct {
