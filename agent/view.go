@@ -249,15 +249,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if p.Measured {
 		p.NowCPU, p.NowUnserved = planner.Cores(v.Demand), planner.Cores(v.Unserved)
 	}
-	if v.ResidentMiB > 0 {
-		p.Resident = min(p.Memory, planner.MiB(v.ResidentMiB))
-	}
-	if dom.IsPrelaunch {
-		shrinkToProcess(&p)
-	}
-	if dom.AllocatesHugePages { // it needs ordinary memory
-		p.HugePageKiB = 0
-	}
+	addMemoryUse(&p, v)
 	if !math.IsNaN(v.DirtyRate) {
 		p.DirtyRate, p.HasDirtyRate = planner.BytesPerSecond(v.DirtyRate), true
 	}
@@ -268,6 +260,20 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 			Image: (*planner.Image)(d.Image), File: (*planner.DiskFile)(d.File)})
 	}
 	return p
+}
+
+// addMemoryUse says how much memory a VM occupies, and of which kind.
+func addMemoryUse(p *planner.VM, v *vms.VM) {
+	dom := &v.Domain
+	if v.ResidentMiB > 0 {
+		p.Resident = min(p.Memory, planner.MiB(v.ResidentMiB))
+	}
+	if dom.IsPrelaunch {
+		shrinkToProcess(p)
+	}
+	if dom.AllocatesHugePages { // it needs ordinary memory
+		p.HugePageKiB = 0
+	}
 }
 
 // addRestraints keeps the planner from moving a VM against its platform.
