@@ -273,6 +273,9 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 			dom.BlockMigration(err.Error())
 		}
 		dom.IsPrelaunch = g.isPrelaunch()
+		if guestStates[state] == safety.IOError {
+			dom.Reason = state
+		}
 		if state == "paused" || state == statePrelaunch {
 			dom.State = platform.Paused
 		}
