@@ -42,6 +42,7 @@ import (
 	"headroom/agent/internal/storagespace"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/thishost/admission"
+	"headroom/agent/internal/thishost/copygrowth"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
@@ -129,6 +130,7 @@ type Agent struct {
 	notifier       *notify.Notifier
 	storage        *storagespace.Watcher
 	sharedStorage  *sharedstorage.Watcher
+	copyGrowth     copygrowth.Guard
 	handovers      handovers
 	totals         *records.Totals
 	decisions      *records.Decisions

@@ -66,6 +66,9 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		}
 		return err
 	}
+	if err := a.reserveCopyGrowth(&vm); err != nil {
+		return err
+	}
 	migration := driver.Migration{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
 	migration.Method, migration.Limits = vm.Method, vm.Limits
 	drain, isDraining := a.commands.Draining()
@@ -87,6 +90,24 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	if err := a.driver.Start(ctx, migration); err != nil {
 		a.migrations.CancelExpected(vm.ID)
 		return fmt.Errorf("start the migration of %s: %w", vm.Name, err)
+	}
+	return nil
+}
+
+// reserveCopyGrowth checks the host's present memory, because nothing frees what a copy has made resident.
+func (a *Agent) reserveCopyGrowth(vm *planner.VM) error {
+	if !vm.GrowsWhenCopied {
+		return nil
+	}
+
+	status, err := a.opts.Host.Status()
+	if err != nil {
+		return fmt.Errorf("read the free memory before the migration of %s: %w", vm.Name, err)
+	}
+
+	host := a.currentView().Host
+	if err := a.copyGrowth.Reserve(vm, &host, &status.Memory); err != nil {
+		return fmt.Errorf("%s %w: %w", vm.Name, returns.ErrBusy, err)
 	}
 	return nil
 }

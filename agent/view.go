@@ -88,6 +88,7 @@ func (a *Agent) addMigrationsAndCommands(host planner.Host, now migration.Snapsh
 	a.handovers.applyTo(&host)
 	releaseStalled(&host, now.Stalled)
 	host.VMs = markUnconfirmed(host.VMs, now.Unconfirmed, a.cluster.HostName)
+	host.VMs = a.copyGrowth.MarkWaiting(&host, &a.view.Load().Measured.Memory)
 	host = a.view.Load().Planner.WithSwap(host)
 	host.VMs = a.returner.AddHomes(host.VMs)
 	a.zones.AddToHost(&host)
@@ -265,6 +266,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 // addMemoryUse says how much memory a VM occupies, and of which kind.
 func addMemoryUse(p *planner.VM, v *vms.VM) {
 	dom := &v.Domain
+	p.GrowsWhenCopied = dom.HasSharedMemory && dom.HugePageKiB == 0 && dom.State.Live()
 	if v.ResidentMiB > 0 {
 		p.Resident = min(p.Memory, planner.MiB(v.ResidentMiB))
 	}

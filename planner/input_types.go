@@ -113,6 +113,8 @@ type VM struct {
 	Memory   MiB   `json:"memory_mib"` // the most that it may allocate
 	// Resident is the memory in use, which a copy sends first; 0: all of Memory.
 	Resident MiB `json:"resident_mib,omitempty"`
+	// GrowsWhenCopied means that a live migration makes all of Memory resident, on both hosts.
+	GrowsWhenCopied bool `json:"grows_when_copied,omitempty"`
 	// Measured is false while a sample is missing; Why then says which and why.
 	Measured bool   `json:"measured"`
 	Why      string `json:"why,omitempty"`

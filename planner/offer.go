@@ -108,6 +108,9 @@ func nearNeedOf(vm *VM, src *Host) Need {
 	n.CPU, _ = vm.requiredCPU()
 	d := vm.wholeDemandsIn(new([risk.Resources]Demand))
 	n.Mem, n.Disk, n.Network = d[risk.Memory], d[risk.Disk], d[risk.Network]
+	if vm.GrowsWhenCopied && n.Mem != nil {
+		n.Mem = new(ConstantDemand(float64(vm.Memory)))
+	}
 	n.Method, n.SourceDiskThreshold = vm.Method, src.Thresholds.Disk
 	n.Routes = vm.Routes.withSourceLimits(src.Channels.Disk)
 	if src.drainCause() == CauseDrain {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -322,12 +321,8 @@ func chooseDirtyRateMode(text string) (libvirt.DomainDirtyRateCalcFlags, error) 
 	}
 	b := cmp.Or(x.MemoryBacking, &libvirtxml.DomainMemoryBacking{})
 	exists := b.MemoryHugePages != nil || b.MemoryLocked != nil || b.MemoryAllocation != nil && b.MemoryAllocation.Mode == "immediate"
-	isFile := b.MemorySource != nil && b.MemorySource.Type != "anonymous" || b.MemoryAccess != nil && b.MemoryAccess.Mode == "shared"
-	if x.CPU != nil && x.CPU.Numa != nil {
-		isFile = isFile || slices.ContainsFunc(x.CPU.Numa.Cell, func(c libvirtxml.DomainCell) bool { return c.MemAccess == "shared" })
-	}
 	switch {
-	case exists || !isFile:
+	case exists || !hasSharedMemory(&x):
 		return libvirt.DOMAIN_DIRTYRATE_MODE_PAGE_SAMPLING, nil
 	case x.Type == "kvm":
 		return libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_BITMAP, nil

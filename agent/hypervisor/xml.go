@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -41,6 +42,7 @@ func parseDomain(text string) (Domain, error) {
 		d.MemoryMiB = inMiB(x.CurrentMemory.Value, x.CurrentMemory.Unit)
 	}
 	d.HugePageKiB = hugePageSize(x.MemoryBacking)
+	d.HasSharedMemory = hasSharedMemory(&x)
 	if x.CPU != nil && (x.CPU.Mode == "host-passthrough" || x.CPU.Mode == "maximum") {
 		d.CPUModel = hostModel
 	}
@@ -273,4 +275,14 @@ func addMachineTypes(h *HostInfo, machines []libvirtxml.CapsGuestMachine) {
 			h.MachineTypes = append(h.MachineTypes, m.Name)
 		}
 	}
+}
+
+// hasSharedMemory reports whether any of a VM's memory is a file or shared.
+func hasSharedMemory(x *libvirtxml.Domain) bool {
+	backing := cmp.Or(x.MemoryBacking, &libvirtxml.DomainMemoryBacking{})
+	isFile := backing.MemorySource != nil && backing.MemorySource.Type != "anonymous"
+	isShared := backing.MemoryAccess != nil && backing.MemoryAccess.Mode == "shared"
+
+	isSharedCell := func(c libvirtxml.DomainCell) bool { return c.MemAccess == "shared" }
+	return isFile || isShared || x.CPU != nil && x.CPU.Numa != nil && slices.ContainsFunc(x.CPU.Numa.Cell, isSharedCell)
 }

@@ -58,6 +58,8 @@ type Domain struct {
 	Taps                    []string // the VM's network interfaces on the host
 	// AllocatesHugePages means that the platform takes its huge pages from ordinary memory when it starts.
 	AllocatesHugePages bool
+	// HasSharedMemory means that its memory is a file or shared, so that reading an unused page allocates it.
+	HasSharedMemory bool
 	// Macvtaps are those of Taps that count as the guest does: what they receive, it receives.
 	Macvtaps []string
 	// CPUModel is the host CPU that the VM needs (host-passthrough); "" for any.

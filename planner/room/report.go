@@ -129,7 +129,7 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	for i, d := range demands {
 		if d != nil {
 			vm := s.describeVM(&h.VMs[i], *d, now)
-			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() && !h.VMs[i].IsContainer() {
+			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() && !h.VMs[i].IsContainer() && !h.VMs[i].GrowsWhenCopied {
 				vm.Need.Occupied = planner.MiB(memory.Peak.At(p.SlotProbability))
 			}
 			load.AddDemand(*vm.Need.Profile.Demand(), 1)

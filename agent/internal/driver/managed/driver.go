@@ -156,6 +156,7 @@ func (d *Driver) completeDomain(dom *platform.Domain) {
 		d.completeContainer(dom)
 	} else {
 		d.manager.Processor().ClaimVendor(dom)
+		dom.HasSharedMemory = hasSharedMemory(dom.PID)
 	}
 	r := d.records[planner.VMID(dom.ID)]
 	m := &dom.Metadata

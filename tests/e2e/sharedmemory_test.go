@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"headroom/tests/cluster"
+	"headroom/tests/lab"
+)
+
+// The source has 1,850 MiB and two VMs of 1,024 MiB. Copying the nearly empty one first would get the other killed.
+func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
+	c := newSmallSource(t)
+	for name, backing := range map[string]string{"shared": "<source type='memfd'/><access mode='shared'/>", "full": "<allocation mode='immediate'/>"} {
+		change := strings.NewReplacer("<os>", "<memoryBacking>"+backing+"</memoryBacking><os>")
+		createVMs(t, c, 0, lab.VMOptions{Name: name, Demand: "constant:0", Memory: 1024, Change: change})
+	}
+	startAfterBoot(t, c, "advise", nil)
+	source := c.Nodes[0]
+	waitReady(t, source.Client, c.Nodes[1].Client)
+
+	awaitAnswer(t, source, "vms --json", "copying its shared memory")
+	out, err := source.Headroom(t.Context(), "migrate", "shared", "h1", "--wait")
+	t.Log(out, err)
+	if !strings.Contains(fmt.Sprint(out, err), "copying its shared memory") {
+		t.Error("the migration is not refused for the source's memory")
+	}
+	checkRunsOn(t, c, "full", "h0")
+
+	awaitAnswer(t, source, "drain --force --wait --timeout 4m", "drained and empty")
+	checkRunsOn(t, c, "full", "h1")
+	checkRunsOn(t, c, "shared", "h1")
+}
+
+// newSmallSource makes a lab of its own, because a host's memory limit cannot be undone.
+func newSmallSource(t *testing.T) *cluster.Cluster {
+	program := requireLab(t).Nodes[0].Program
+	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprint("memory", os.Getpid()), Hosts: 2, Quota: 1.5, Rate: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := l.Down(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+
+	limitErr := l.Host(0).LimitMemory(t.Context(), 1850, 1)
+	c, err := cluster.New(t.Context(), l, program)
+	if err := errors.Join(limitErr, err); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
+}
