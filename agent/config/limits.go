@@ -13,7 +13,19 @@ import (
 var idleKeys = []string{"pressure_rounds", "window_rounds", "residual_share", "urgent_factor", "risk_spread", "risk_age", "risk_unknown"}
 
 // limitsAtDefault returns the limits that a file has with their default values.
-func (c *Config) limitsAtDefault() (keys []string) {
+func (c *Config) limitsAtDefault() []string {
+	return slices.DeleteFunc(c.listUnchangedLimits(), func(key string) bool { return !c.positions.hasPlannerKey(key) })
+}
+
+// UnsetLimits returns the keys of section planner whose default value would have a further effect if it were written.
+func (c *Config) UnsetLimits() []string {
+	return slices.DeleteFunc(c.listUnchangedLimits(), func(key string) bool { return slices.Contains(c.binding, key) })
+}
+
+// ObsoleteKeys returns the keys of section planner that have no effect.
+func ObsoleteKeys() []string { return slices.Clone(idleKeys) }
+
+func (c *Config) listUnchangedLimits() (keys []string) {
 	p, d := &c.Planner, defaultPlanner()
 	for _, l := range []struct {
 		key       string
@@ -25,7 +37,7 @@ func (c *Config) limitsAtDefault() (keys []string) {
 		{"max_jitter", p.MaxJitter == d.MaxJitter}, {"migration_cores", p.MigrationCores == d.MigrationCores},
 		{"max_copy_time", p.MaxCopyTime == d.MaxCopyTime},
 	} {
-		if l.isDefault && c.positions.hasPlannerKey(l.key) {
+		if l.isDefault {
 			keys = append(keys, l.key)
 		}
 	}

@@ -2,6 +2,9 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"slices"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
@@ -60,6 +63,11 @@ func (c *configCmd) check(path string, cfg config.Config) error {
 	for _, w := range warnings {
 		cli.WriteRow(c.out, "warning: "+w.Error())
 	}
+	if !slices.Contains(cfg.UnsetLimits(), "high") {
+		cli.WriteRow(c.out, fmt.Sprintf("note: planner.high switches load balancing off on hosts below %.0f %% load; "+
+			"to fill hosts further in one drain, use `headroom drain --force` instead", 100*cfg.Planner.High))
+	}
+
 	switch {
 	case len(warnings) == 0:
 		cli.WriteRow(c.out, path+": no problem found")
@@ -76,7 +84,7 @@ func (c *configCmd) show(_ string, cfg config.Config) error {
 		return fmt.Errorf("encode the settings: %w", err)
 	}
 	if !c.json {
-		_, err = c.out.Write(text)
+		_, err = io.WriteString(c.out, commentOutUnset(string(text), &cfg))
 		return err
 	}
 	var sections map[string]map[string]any
@@ -84,4 +92,26 @@ func (c *configCmd) show(_ string, cfg config.Config) error {
 		return fmt.Errorf("encode the settings: %w", err)
 	}
 	return cli.WriteJSON(c.out, sections)
+}
+
+// commentOutUnset makes the printed settings mean the same when they are read again.
+func commentOutUnset(text string, cfg *config.Config) string {
+	unset := cfg.UnsetLimits()
+	obsolete := config.ObsoleteKeys()
+
+	var out strings.Builder
+	isPlanner := false
+	for line := range strings.Lines(text) {
+		key, _, _ := strings.Cut(line, " = ")
+		switch {
+		case strings.HasPrefix(line, "["):
+			isPlanner = line == "[planner]\n"
+		case isPlanner && slices.Contains(unset, key):
+			line = "# " + key + " is unset\n"
+		case isPlanner && slices.Contains(obsolete, key):
+			line = "# " + key + " is obsolete\n"
+		}
+		out.WriteString(line)
+	}
+	return out.String()
 }

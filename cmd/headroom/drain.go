@@ -38,7 +38,7 @@ const drainLong = `Move all VMs away from this host, for maintenance. The host a
 ` + "`headroom undrain`" + `, even after a restart.
 
 The drain plans a destination for each VM, reserves that capacity, and migrates the VMs in
-any mode, up to four at once where that is faster. It fills hosts up to planner.high, or up
+any mode, up to four at once where that is faster. It fills hosts up to 85 % by default, or up
 to this host's load if that is higher. The output names each VM that stays, with the reason:
 it is pinned, a backup or block job runs, or no host has the capacity. Running the command
 again replaces its options, and retries failed and cancelled migrations at once.

@@ -59,7 +59,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: VMs need more CPU than forecast, more often than they should
-          description: One peak in 20 should be above the 95th percentile of its forecast. A lower planner.high leaves more spare capacity.
+          description: One peak in 20 should be above the 95th percentile of its forecast. A higher planner.reserve_cores leaves more spare capacity.
       - alert: HeadroomInfluxDBLosesPoints
         expr: increase(headroom_influxdb_points_total{result="lost"}[15m]) > 0
         labels: {severity: warning}

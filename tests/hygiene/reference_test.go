@@ -83,7 +83,13 @@ func TestSettingsPage(t *testing.T) {
 			if config.NeedsRestart(name + "." + setting[1]) {
 				needs = "restart"
 			}
-			fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n", setting[1], value, needs, strings.Join(comment, " "))
+			value = "`" + value + "`"
+			meaning := strings.Join(comment, " ")
+			if effect, isOff := strings.CutPrefix(meaning, "Disabled unless set: "); isOff {
+				meaning = "If set, for example to " + value + ": " + effect
+				value = "unset"
+			}
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", setting[1], value, needs, meaning)
 		}
 		comment = nil
 	}
