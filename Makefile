@@ -11,7 +11,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 # Packages are built with -trimpath. With the same flag here, everything is compiled only once.
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
-.PHONY: all help deps build install release deb rpm clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers
 
 all: build
@@ -41,6 +41,9 @@ deb: ## write the Debian package dist/headroom.deb (ARCH=arm64: dist/headroom-ar
 
 rpm: ## write the RPM package dist/headroom.rpm
 	@.ci/package rpm
+
+dist: deb rpm release ## collect both packages and the archive in dist/publish, named by version, with their checksums
+	@.ci/dist
 
 clean: ## remove everything that was built
 	rm -rf bin dist

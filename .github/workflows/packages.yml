@@ -12,22 +12,34 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     container: golang:1.26-bookworm # the packages need the C library of this release, or a later one
-    strategy:
-      matrix:
-        arch: [amd64, arm64]
-    env:
-      ARCH: ${{ matrix.arch }}
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
-      - if: matrix.arch == 'arm64'
-        run: apt-get update && apt-get install -y gcc-aarch64-linux-gnu
-      - run: make deb rpm release
+      - name: The tag names the version
+        run: test "$(.ci/version)" = "$(PACKAGE_VERSION=$GITHUB_REF_NAME .ci/version)"
+      - run: apt-get update && apt-get install -y gcc-aarch64-linux-gnu
+      - run: make dist && make dist ARCH=arm64
       - uses: actions/upload-artifact@v4
         with:
-          name: headroom-${{ github.ref_name }}-${{ matrix.arch }}
-          path: dist/
+          name: packages
+          path: dist/publish/
           if-no-files-found: error
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+      - run: >-
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag
+          --notes "Before you upgrade, read $GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md"
+        env:
+          GH_TOKEN: ${{ github.token }}
