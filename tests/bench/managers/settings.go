@@ -54,7 +54,7 @@ var settings = []setting{
 		incus resume web`},
 	{"a manual migration is listed", `
 		incus move web --target $other
-		says "web .* $other .* other" migrations
+		says "web .* $other .* other" migrations -v
 		incus move web --target $HOSTNAME
 		says 'web +running' vms
 		says '1 of 1 host' doctor web`},
