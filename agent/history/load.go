@@ -1,8 +1,8 @@
 package history
 
 import (
-	"math"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"

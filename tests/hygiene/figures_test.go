@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"headroom/tests/require"
 	"headroom/tests/checkout"
+	"headroom/tests/require"
 )
 
 const benchmarkSummary = "docs/benchmarks/README.md"

@@ -1,9 +1,9 @@
 package hygiene
 
 import (
-	"regexp"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 

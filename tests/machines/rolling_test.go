@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"headroom/tests/checkout"
 	"headroom/tests/machines"
 	"headroom/tests/require"
-	"headroom/tests/checkout"
 )
 
 // prepareRollingHost creates a pool that survives a reboot. Emulation keeps the hosts busy, so contention must not keep a VM away.

@@ -14,7 +14,7 @@ import (
 
 const (
 	referenceRelease = "0.6.0"
-	sourceDirectory = "tests/bench/size"
+	sourceDirectory  = "tests/bench/size"
 )
 
 // runProbe builds the command probe in a source tree, and measures a cluster with it.
