@@ -6725,6 +6725,9 @@ components:
           type: string
         busy:
           type: string
+        finding:
+          description: finding is the first of its findings that its own host has not accepted, with the command that does.
+          type: string
         blocker:
           description: 'blocker is why the VM cannot migrate; empty: it can. busy repeats it.'
           type: string

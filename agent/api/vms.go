@@ -91,6 +91,8 @@ type VM struct {
 	Pin  string `json:"pin,omitempty"`
 	Job  string `json:"job,omitempty"`
 	Busy string `json:"busy,omitempty"`
+	// Finding is the first of its findings that its own host has not accepted, with the command that does.
+	Finding string `json:"finding,omitempty"`
 	// Blocker is why the VM cannot migrate; empty: it can. Busy repeats it.
 	Blocker   string     `json:"blocker,omitempty"`
 	LastMoved *time.Time `json:"last_moved"`

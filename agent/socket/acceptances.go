@@ -4,6 +4,9 @@ import (
 	"fmt"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
+	"headroom/planner"
 )
 
 var errNoAcceptances = fmt.Errorf("%w: this agent cannot accept findings", api.ErrConflict)
@@ -30,4 +33,19 @@ func (s *Source) RemoveAcceptance(request api.AcceptRequest) (api.Acceptance, er
 		return api.Acceptance{}, errNoAcceptances
 	}
 	return s.opts.Accepted.Remove(request)
+}
+
+// findOpenFinding returns why this host would not take one of its own guests back; "" if no finding is in the way.
+func (s *Source) findOpenFinding(dom *platform.Domain) string {
+	for _, claim := range dom.Hardware.Claims {
+		if claim.Kind != safety.KindFinding {
+			continue
+		}
+
+		check := s.opts.Accepted.NewCheck(&planner.Need{VM: planner.VMID(dom.ID), Name: dom.Name})
+		if err := check(claim); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
 }

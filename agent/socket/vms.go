@@ -31,6 +31,7 @@ func (s *Source) Guests() []api.VM {
 	out := make([]api.VM, len(list))
 	for i := range list {
 		out[i] = s.newVM(&list[i])
+		out[i].Finding = s.findOpenFinding(&list[i].Domain)
 	}
 	return out
 }

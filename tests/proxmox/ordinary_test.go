@@ -72,7 +72,12 @@ func TestPrintedAcceptanceLetsOneVMLeave(t *testing.T) {
 			t.Errorf("no remedy in %s", refusals)
 			return
 		}
-		_, err := s.clientOf(remedy[3]).AcceptFinding(s.ctx, api.AcceptRequest{Guest: remedy[1], Finding: remedy[2]})
+		listed, err := s.clientOf("h0").VMs(s.ctx)
+		if err != nil || !strings.Contains(listed[0].Finding, remedy[2]) {
+			t.Errorf("its own host does not show the finding: %+v, %v", listed, err)
+		}
+
+		_, err = s.clientOf(remedy[3]).AcceptFinding(s.ctx, api.AcceptRequest{Guest: remedy[1], Finding: remedy[2]})
 		s.failOn(err)
 
 		_, err = s.clientOf("h0").Migrate(s.ctx, "vm101", remedy[3])

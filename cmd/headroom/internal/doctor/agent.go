@@ -64,10 +64,12 @@ func warnOfStuckVMs(list []api.VM) (out []Finding) {
 		_, released, _ := strings.Cut(list[i].Busy, "cannot be moved: ") // agents up to 0.3.0 send no Blocker
 		if why := cmp.Or(list[i].Blocker, released); why != "" {
 			out = append(out, newWarning(check, list[i].Name+" cannot move: "+why, ""))
+		} else if list[i].Finding != "" {
+			out = append(out, newWarning(check, list[i].Name+": "+list[i].Finding, "accept it on each host to which the VM may migrate or return"))
 		}
 	}
 	if more := len(out) - maxNamed; more > 0 {
-		out = append(out[:maxNamed], newWarning(check, fmt.Sprint(more, " more cannot move"), "`headroom vms` says why for each"))
+		out = append(out[:maxNamed], newWarning(check, fmt.Sprint(more, " more cannot move"), "`headroom vms` and `headroom doctor VM` say why"))
 	}
 	return out
 }
