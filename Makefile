@@ -162,6 +162,7 @@ bench-resources: deps build ## saturate a disk, an uplink and memory in the lab,
 # Runs with ARGS='-out bin/storage.jsonl -only PARTS' add up until all is played.
 bench-storage: deps build deb ## stall, fill and flood real Ceph and NFS; writes tests/bench/results/storage.md (ARGS='-only outage' for a part)
 	@.ci/deps machines
+	@.ci/deps bench-storage
 	@$(GO) run ./tests/bench/storage -bin $(BIN) -doc tests/bench/results/storage.md $(ARGS)
 
 bench-mesh: ## check the migration protocol in a model and in simulated clusters, and measure gossip (SEEDS=n)
