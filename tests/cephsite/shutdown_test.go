@@ -3,11 +3,13 @@ package cephsite
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
 
 	"headroom/tests/cluster"
+	"headroom/tests/lab"
 )
 
 // The hosts of a lab see each other's processes, but only the second runs Ceph.
@@ -51,4 +53,19 @@ func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	expectOutput(0, maintain+"h1 --check true", "would stop serving I/O.*exit code 5")
 	expectOutput(0, maintain+"h1 --ignore-storage", "exit code 0")
 	expectOutput(0, maintain+"h0", "exit code 0")
+
+	startWorkOnShutOffVM(t, s.Lab.Host(0))
+	expectOutput(0, drain+"--timeout 4s", "sleep .process [0-9]+. on a disk of cold is running.*exit code 5")
+}
+
+// startWorkOnShutOffVM defines the VM "cold", and keeps its disk open until the test ends.
+func startWorkOnShutOffVM(t *testing.T, h *lab.Host) {
+	image := filepath.Join(h.Dir(), "cold.raw")
+	xml := fmt.Sprintf(emptyVMXML, "cold", lab.Emulator(), "<disk type='file'><source file='"+image+"'/><target dev='vda'/></disk>")
+	_, err := h.Exec(t.Context(), "sh", "-ec", `truncate -s 1M "$0"; echo "$1" | virsh -q define /dev/stdin`, image, xml)
+	must(t, err)
+
+	reader := h.Command(t.Context(), "sh", "-c", `exec sleep 600 <"$0"`, image)
+	must(t, reader.Start())
+	t.Cleanup(func() { _ = reader.Wait() }) // it is killed
 }

@@ -2,10 +2,14 @@ package servers
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/fstest"
+
+	"headroom/agent/internal/support/processes"
 )
 
 // Sockets at port 3260.
@@ -49,6 +53,33 @@ func TestListFindsOnlyServersOfThisHost(t *testing.T) {
 		if kinds, err := List(root); err != nil || fmt.Sprint(kinds) != c.want {
 			t.Errorf("%s: %v, %v; want %s", name, kinds, err, c.want)
 		}
+	}
+}
+
+func TestServerOnAnotherPortIsIdleUntilAClientConnects(t *testing.T) {
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	all, err := processes.List("/")
+	own := slices.DeleteFunc(all, func(p processes.Process) bool { return p.PID != os.Getpid() })
+	if err != nil || !describeServer("/", NBD, own).IsIdle {
+		t.Errorf("it is not idle without a client: %v", err)
+	}
+
+	client, err := net.Dial("tcp", server.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	accepted, err := server.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer accepted.Close()
+	if describeServer("/", NBD, own).IsIdle {
+		t.Error("it is idle with a client")
 	}
 }
 
