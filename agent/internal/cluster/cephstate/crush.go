@@ -14,6 +14,8 @@ type CrushMap struct {
 	classes map[string]string // by device, such as "osd.3"
 	buckets map[string]*bucket
 	rules   map[string][]crushStep
+	// deviceKind is the name of type 0.
+	deviceKind string
 }
 
 type bucket struct {
@@ -26,7 +28,7 @@ type crushStep []string
 
 // ParseCrushMap skips the lines that it does not need.
 func ParseCrushMap(text string) *CrushMap {
-	m := &CrushMap{classes: map[string]string{}, buckets: map[string]*bucket{}, rules: map[string][]crushStep{}}
+	m := &CrushMap{classes: map[string]string{}, buckets: map[string]*bucket{}, rules: map[string][]crushStep{}, deviceKind: "osd"}
 	var section string
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(line, "#")
@@ -35,6 +37,8 @@ func ParseCrushMap(text string) *CrushMap {
 		switch {
 		case len(words) == 5 && words[0] == "device":
 			m.classes[words[2]] = words[4]
+		case len(words) == 3 && words[0] == "type" && words[1] == "0":
+			m.deviceKind = words[2]
 		case len(words) == 3 && words[2] == "{":
 			section = words[1]
 			if words[0] != "rule" && words[0] != "choose_args" {
@@ -113,6 +117,9 @@ func (w *ruleWalk) followSteps(item string, steps []crushStep) copyCounts {
 	}
 
 	step, rest := steps[0], steps[1:]
+	if step[0] == "choosemsr" { // it retries differently, but allows the same placements
+		step = slices.Concat(crushStep{"choose", "indep"}, step[1:])
+	}
 	if len(step) != 5 || step[0] != "choose" && step[0] != "chooseleaf" {
 		w.hasFailed = true
 		return copyCounts{}
@@ -122,7 +129,7 @@ func (w *ruleWalk) followSteps(item string, steps []crushStep) copyCounts {
 		count += w.size
 	}
 	if step[0] == "chooseleaf" {
-		rest = []crushStep{{"choose", "firstn", "1", "type", "osd"}}
+		rest = []crushStep{{"choose", "firstn", "1", "type", w.crush.deviceKind}}
 	}
 
 	var candidates []copyCounts
@@ -155,7 +162,7 @@ func (w *ruleWalk) listBelow(item, kind string) (found []string) {
 
 	node, isBucket := w.crush.buckets[item]
 	switch {
-	case w.hasFailed || !isBucket && kind != "osd":
+	case w.hasFailed || !isBucket && kind != w.crush.deviceKind:
 		return nil
 	case !isBucket || node.kind == kind:
 		return []string{item}

@@ -35,26 +35,38 @@ func TestWorstPlacementOfARule(t *testing.T) {
 		outage        Outage
 		stopped, left int
 	}{
-		"the default":           {byHost, 3, Outage{}, 1, 2},
-		"a second host":         {byHost, 3, Outage{Absent: hostB}, 1, 1},
-		"a second host, size 4": {byHost, 4, Outage{Absent: hostB}, 1, 2},
-		"a host that is out":    {byHost, 3, Outage{Retired: hostB}, 1, 2},
-		"too few hosts":         {byHost, 4, Outage{Retired: hostB}, 1, 2},
-		"two rooms":             {twoRooms, 3, Outage{}, 1, 2},
-		"a whole room":          {twoRooms, 3, Outage{Absent: hostB}, 1, 1},
-		"one copy in each room": {"take default; chooseleaf firstn 0 type room; emit", 2, Outage{Absent: hostB}, 1, 1},
-		"stretch":               {"take default; choose firstn 0 type room; chooseleaf firstn 2 type host; emit", 4, Outage{}, 1, 3},
-		"failure domain osd":    {"take default; choose firstn 0 type osd; emit", 3, Outage{}, 2, 1},
-		"two shards per host":   {"take default; choose indep 3 type host; chooseleaf indep 2 type osd; emit", 6, Outage{}, 2, 4},
-		"other HDDs":            {"take default class hdd; choose firstn 0 type osd; emit", 3, Outage{}, 0, 3},
-		"an unknown step":       {"take default; choosemsr 3 type host; emit", 3, Outage{}, 2, 1},
-		"an unknown root":       {"take other; chooseleaf firstn 0 type host; emit", 3, Outage{}, 2, 1},
+		"the default":            {byHost, 3, Outage{}, 1, 2},
+		"a second host":          {byHost, 3, Outage{Absent: hostB}, 1, 1},
+		"a second host, size 4":  {byHost, 4, Outage{Absent: hostB}, 1, 2},
+		"a host that is out":     {byHost, 3, Outage{Retired: hostB}, 1, 2},
+		"too few hosts":          {byHost, 4, Outage{Retired: hostB}, 1, 2},
+		"two rooms":              {twoRooms, 3, Outage{}, 1, 2},
+		"a whole room":           {twoRooms, 3, Outage{Absent: hostB}, 1, 1},
+		"one copy in each room":  {"take default; chooseleaf firstn 0 type room; emit", 2, Outage{Absent: hostB}, 1, 1},
+		"stretch":                {"take default; choose firstn 0 type room; chooseleaf firstn 2 type host; emit", 4, Outage{}, 1, 3},
+		"failure domain osd":     {"take default; choose firstn 0 type osd; emit", 3, Outage{}, 2, 1},
+		"two shards per host":    {"take default; choose indep 3 type host; chooseleaf indep 2 type osd; emit", 6, Outage{}, 2, 4},
+		"other HDDs":             {"take default class hdd; choose firstn 0 type osd; emit", 3, Outage{}, 0, 3},
+		"multi-step retry":       {"take default; choosemsr 4 type host; choosemsr 1 type osd; emit", 4, Outage{}, 1, 3},
+		"the same on other HDDs": {"take default class hdd; choosemsr 3 type osd; emit", 3, Outage{}, 0, 3},
+		"an unknown step":        {"take default; pick 3 type host; emit", 3, Outage{}, 2, 1},
+		"an unknown root":        {"take other; chooseleaf firstn 0 type host; emit", 3, Outage{}, 2, 1},
 	} {
 		c.outage.Stopping = OSDSet{"0": true, "1": true}
 		got := ParseCrushMap(formatCrushMap(c.steps)).Place("r", c.size).PredictLoss(c.outage)
 		if got != (Loss{Stopped: c.stopped, Left: c.left}) {
 			t.Errorf("%s: %+v, want %d stopped and %d left", name, got, c.stopped, c.left)
 		}
+	}
+}
+
+func TestDevicesMayHaveAnotherTypeName(t *testing.T) {
+	text := formatCrushMap("take default; choose firstn 0 type host; choose firstn 1 type device; emit")
+	text = strings.Replace(text, "type 0 osd", "type 0 device", 1)
+
+	got := ParseCrushMap(text).Place("r", 3).PredictLoss(Outage{Stopping: OSDSet{"0": true, "1": true}})
+	if got != (Loss{Stopped: 1, Left: 2}) {
+		t.Errorf("got %+v", got)
 	}
 }
 
