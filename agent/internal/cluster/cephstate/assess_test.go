@@ -120,6 +120,15 @@ var assessments = map[string]struct {
 		c.status.Health.Checks[osdDownCheck] = healthCheck{}
 		c.setState("active+undersized+degraded")
 	}, "outage osd/vms, osd.1"},
+	"slow disks, with norebalance": {func(c *mockCluster) {
+		c.status.Health.Checks = map[string]healthCheck{"BLUESTORE_SLOW_OP_ALERT": {}, "OSDMAP_FLAGS": {}}
+	}, ""},
+	"a pool of size 1 hides no refusal for misplaced data": {func(c *mockCluster) {
+		c.pools[0].Placement = ParseCrushMap(formatCrushMap("take west; choose firstn 0 type osd; emit")).Place("r", 3)
+		c.setState("active+remapped+backfilling")
+		c.addPool("p", 1, 0)
+		c.refuses = true
+	}, "layout osd/p, outage osd/"},
 	"a copy is incomplete": {func(c *mockCluster) {
 		c.setState("active+recovering+degraded")
 		c.findGroup().Complete = []int{0, 1}

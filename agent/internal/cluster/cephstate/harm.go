@@ -119,7 +119,10 @@ func (s *stop) checkPools(ctx context.Context) (harms []Harm, _ error) {
 			harms = append(harms, s.describeLoss(&pool, loss))
 		}
 	}
-	if isExplained && (len(harms) > 0 || s.isPlacementCertain(pools)) {
+
+	// An operator may accept a pool's layout, so that must not hide a refusal that another pool causes.
+	hasOutage := slices.ContainsFunc(harms, func(h Harm) bool { return !h.IsInherent })
+	if isExplained && (hasOutage || s.isPlacementCertain(pools)) {
 		return harms, nil
 	}
 
