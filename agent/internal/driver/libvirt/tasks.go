@@ -64,7 +64,8 @@ func resolveDevice(path string) string {
 func findTasks(root string, owners map[string]string) (tasks []driver.Task, _ error) {
 	running, err := processes.List(root)
 	for _, process := range running {
-		if process.PID == os.Getpid() || servers.Classify(process.Name) != "" { // the verdict covers both by itself
+		isServer := servers.Classify(process.Name) != "" && process.Name != "qemu-nbd" // it also mounts images for repairs
+		if process.PID == os.Getpid() || isServer {                                    // the verdict covers both by itself
 			continue
 		}
 

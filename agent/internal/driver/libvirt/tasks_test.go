@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/fstest"
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
@@ -40,5 +41,21 @@ func TestProcessOnTheDiskOfAShutOffVMIsATask(t *testing.T) {
 		if err != nil || isFound != c.isTask {
 			t.Errorf("%+v: %v, %v", c, tasks, err)
 		}
+	}
+}
+
+func TestQemuNBDIsATaskOnlyOnTheDiskOfAVM(t *testing.T) {
+	root := t.TempDir()
+	err := os.CopyFS(root, fstest.MapFS{
+		"proc/5000001/comm": {Data: []byte("qemu-nbd\n")}, "proc/5000001/fd/3": {Data: []byte("/images/db.qcow2"), Mode: os.ModeSymlink},
+		"proc/5000002/comm": {Data: []byte("qemu-nbd\n")}, "proc/5000002/fd/3": {Data: []byte("/images/other"), Mode: os.ModeSymlink},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	tasks, err := findTasks(root, map[string]string{"/images/db.qcow2": "db"})
+	if err != nil || len(tasks) != 1 || tasks[0].Text != "qemu-nbd (process 5000001) on a disk of db" {
+		t.Errorf("got %v, %v", tasks, err)
 	}
 }
