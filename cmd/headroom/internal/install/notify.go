@@ -5,13 +5,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode"
 
+	"headroom/agent"
 	"headroom/mesh/bounded"
 	"headroom/mesh/durable"
 )
@@ -35,10 +34,9 @@ type notifyTarget struct {
 
 // ParseNotifyURL returns the URL in a file's content as one line. Its error does not quote that secret.
 func ParseNotifyURL(content []byte) (string, error) {
-	text := strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
-	address, err := url.Parse(text)
-	if err != nil || address.Scheme == "" || address.Opaque != "" || address.Fragment != "" || strings.ContainsFunc(text, unicode.IsSpace) {
-		return "", errors.New("expected one URL in UTF-8, without quotes; percent-encode spaces, and / ? # % in a password")
+	text, err := agent.CheckNotifyURL(content)
+	if err != nil {
+		return "", err
 	}
 	return text + "\n", nil
 }

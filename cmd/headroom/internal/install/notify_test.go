@@ -54,6 +54,18 @@ func TestBadTargetIsRefusedWithoutQuotingIt(t *testing.T) {
 	}
 }
 
+func TestTargetThatAgentsCannotUseIsRefused(t *testing.T) {
+	for _, url := range []string{
+		"htps://example.org/s3cr3t", "https:/example.org/s3cr3t", "pushover://s3cr3t@1", "telegram://s3cr3t@telegram",
+		"smtp://ops:s3cr3t@example.org?to=ops@example.org",
+	} {
+		err := new(Cluster).ReadNotifyTarget(writeURLFile(t, url))
+		if err == nil || strings.Contains(err.Error(), "s3cr3t") {
+			t.Errorf("%s: %v", url, err)
+		}
+	}
+}
+
 func TestTargetIsOnNoCommandLine(t *testing.T) {
 	readCalls := mockPrograms(t, map[string]string{"headroom": `cat >"$MOCKS/input"`, "systemctl": ""})
 	if err := (notifyTarget{line: secretURL}).setOnHost(t.Context(), connectMock(t), "headroom"); err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"headroom/mesh/bounded"
 )
@@ -39,11 +40,33 @@ func Read(path string) (Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the URL: %w", err)
 	}
-	target, err := parseURL(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")))
+	target, err := parseURL(extractURL(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return target, nil
+}
+
+// CheckURL returns the URL in a file's content, if it is undamaged and [Read] would accept it. It contacts no server.
+func CheckURL(content []byte) (string, error) {
+	text := extractURL(content)
+	switch {
+	case text == "":
+		return "", errors.New("the file is empty: write the URL into it")
+	case !utf8.ValidString(text):
+		return "", errors.New("the file has another encoding: save it as UTF-8")
+	case strings.ContainsFunc(text, func(r rune) bool { return unicode.Is(unicode.Cf, r) }):
+		return "", errors.New("the URL has an invisible character, such as a zero-width space: copy it again as plain text")
+	}
+
+	if _, err := parseURL(text); err != nil {
+		return "", err
+	}
+	return text, nil
+}
+
+func extractURL(content []byte) string {
+	return strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
 }
 
 func parseURL(text string) (Target, error) {
