@@ -85,3 +85,16 @@ func TestSilenceThatOnlyTheReporterHasIsShownOnOtherHosts(t *testing.T) {
 		}
 	})
 }
+
+func TestEndOfAnAnnouncedProblemPassesALaterSilence(t *testing.T) {
+	runCluster(t, 3, func(c *testCluster) {
+		c.hosts[1].problems = []Problem{{Code: RuleBroken, Subject: "web"}}
+		c.expectEvents("began rule_broken hv1")
+
+		c.addSilence(api.Silence{Code: string(RuleBroken)})
+		c.expectEvents()
+
+		c.hosts[1].problems = nil
+		c.expectEvents("ended rule_broken hv1")
+	})
+}

@@ -145,3 +145,27 @@ func FuzzNotice(f *testing.F) {
 		})
 	})
 }
+
+func TestPartOfAMergedMessageEndsAndReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var network meshtest.Network
+		origin := startHost(t, &network, "hv1", config.Events{})
+		relay := startHost(t, &network, "hv2", configured)
+		flapping := health.Render(health.Problem{Code: health.MemoryLow, Host: "hv3"})
+
+		origin.Enqueue(lastingWarning, false)
+		origin.Enqueue(flapping, false)
+		relay.expect(time.Minute, "", "firing memory_low", "firing memory_low")
+		if relay.attempts.Load() != 1 {
+			t.Errorf("%d messages, want one", relay.attempts.Load())
+		}
+
+		origin.Enqueue(flapping, true)
+		relay.expect(10*time.Second, "")
+		origin.Enqueue(flapping, false)
+		relay.expect(time.Minute, "", "firing memory_low")
+
+		origin.Enqueue(flapping, true)
+		relay.expect(2*repeatDelay, "", "resolved memory_low")
+	})
+}
