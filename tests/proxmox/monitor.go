@@ -31,6 +31,8 @@ func (g *guest) monitorState() string {
 		return "stopped"
 	case g.isPaused && g.config["lock"] == "backup":
 		return "prelaunch"
+	case g.isPaused && g.hasIOError:
+		return "io-error"
 	case g.isPaused:
 		return "paused"
 	}

@@ -153,3 +153,17 @@ func TestRestoredCopyKeepsRulesInForce(t *testing.T) {
 		expectAnswer(s.clientOf("h1").PreviewDrain(s.ctx, api.DrainRequest{}))(s.t, "must not share a host with web")
 	})
 }
+
+func TestVMWithAnIOErrorIsAProblem(t *testing.T) {
+	nodes := listEqualNodes("h0", "h1")
+	simulate(t, nodes, func(s *simulation) {
+		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph, Nodes: nodes, Guests: []*judge.Guest{newProtectedGuest(100, "db", "h0")}})
+		s.startAgents()
+
+		for _, hasFailed := range []bool{true, false} {
+			s.change(func() { s.guests[100].isPaused, s.guests[100].hasIOError = hasFailed, hasFailed })
+			time.Sleep(10 * time.Minute)
+			s.expectProblem("vm_hung", hasFailed)
+		}
+	})
+}
