@@ -23,11 +23,14 @@ func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
 	source := c.Nodes[0]
 	waitReady(t, source.Client, c.Nodes[1].Client)
 
-	awaitAnswer(t, source, "vms --json", "copying its shared memory")
-	out, err := source.Headroom(t.Context(), "migrate", "shared", "h1", "--wait")
-	t.Log(out, err)
-	if !strings.Contains(fmt.Sprint(out, err), "copying its shared memory") {
-		t.Error("the migration is not refused for the source's memory")
+	for _, command := range []string{"doctor shared", "migrate shared h1 --wait"} {
+		out, err := source.Headroom(t.Context(), strings.Fields(command)...)
+		t.Log(out, err)
+
+		text := strings.Join(strings.Fields(fmt.Sprint(out, err)), " ")
+		if !strings.Contains(text, "copying its shared memory") {
+			t.Errorf("headroom %s does not name the source's memory", command)
+		}
 	}
 	checkRunsOn(t, c, "full", "h0")
 
