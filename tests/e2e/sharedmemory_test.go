@@ -17,7 +17,7 @@ func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
 	c := newSmallSource(t)
 	for name, backing := range map[string]string{"shared": "<source type='memfd'/><access mode='shared'/>", "full": "<allocation mode='immediate'/>"} {
 		change := strings.NewReplacer("<os>", "<memoryBacking>"+backing+"</memoryBacking><os>")
-		createVMs(t, c, 0, lab.VMOptions{Name: name, Demand: "constant:0", Memory: 1024, Change: change})
+		createVMs(t, c, 0, lab.VMOptions{Name: name, Demand: "constant:0.05", Memory: 1024, Change: change})
 	}
 	startAfterBoot(t, c, "advise", nil)
 	source := c.Nodes[0]
