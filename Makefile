@@ -152,7 +152,7 @@ bench-harm: deps build ## move VMs in situations of real sites, and count what g
 	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc tests/bench/results/harm.md $(ARGS)
 
 # Runs with ARGS='-out bin/drain.jsonl -only PARTS' add up until all is played.
-bench-drain: build ## migrate the VMs that common tools create, and time drains; writes tests/bench/results/drain.md (ARGS='-only shapes -match kcli' for some)
+bench-drain: build ## migrate the VMs that common tools create, and time drains; writes drain.md and parity.md in tests/bench/results (ARGS='-only shapes -match kcli' for some)
 	@.ci/deps bench-drain
 	@$(GO) run ./tests/bench/drain -bin $(BIN) -doc tests/bench/results/drain.md $(ARGS)
 
