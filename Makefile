@@ -12,7 +12,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers bench-footprint bench-runway
 
 all: build
 
@@ -210,6 +210,12 @@ bench-assess: build ## compare report --proxmox with agents on the mock, and tim
 
 bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint (root); writes tests/bench/results/lifecycle.md (ARGS='-only mishaps -first 7 -sequences 1' for a part)
 	@$(GO) run ./tests/bench/lifecycle $(if $(ARGS),$(ARGS),-doc tests/bench/results/lifecycle.md)
+
+bench-footprint: deps build ## measure what the agent costs on real libvirt, with libvirtd and QEMU; writes tests/bench/results/footprint.md
+	@$(GO) run ./tests/bench/footprint -bin $(BIN) -doc tests/bench/results/footprint.md $(ARGS)
+
+bench-runway: ## score the runway on recorded growth (GROWTH=DIR); writes tests/bench/results/runway.md
+	@$(GO) run ./tests/bench/runway -data "$(GROWTH)" -doc tests/bench/results/runway.md $(ARGS)
 
 bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes tests/bench/results/ui.md (ARGS='-only cluster' for a part)
 	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc tests/bench/results/ui.md)
