@@ -42,9 +42,15 @@ type Runway struct {
 	State RunwayState `json:"state"` // ends, exhausted, beyond-horizon, beyond-year, no-trend, too-little-history or unknown
 	// Reason says why nothing is known of CPU and memory.
 	Reason string `json:"reason,omitempty"`
-	// HistoryDays is on how many complete days the trends rest, up to eight weeks. ImportedDays of them were imported.
+	// HistoryDays is on how many complete days the trends rest, up to a year. ImportedDays of them were imported.
 	HistoryDays  int `json:"history_days"`
 	ImportedDays int `json:"imported_days,omitempty"`
+	// PlatformDays of them follow the hosts' own CPU and memory use, from the statistics of their manager.
+	PlatformDays int `json:"platform_days,omitempty"`
+	// Margin is absent if CPU and memory cannot be judged.
+	Margin *GrowthMargin `json:"margin,omitempty"`
+	// HorizonAt is when HorizonDays end.
+	HorizonAt time.Time `json:"horizon_at,omitzero"`
 	// HorizonDays is how far ahead that history supports a forecast. Earlier releases leave it out, and look a year ahead.
 	HorizonDays int `json:"horizon_days,omitempty"`
 	// RepairMigrations is how many migrations restore N+1. The dates and the extension assume them.
@@ -59,6 +65,16 @@ type Runway struct {
 	TimedOut RunwayPart `json:"timed_out,omitempty"` // dates or extension
 }
 
+// GrowthMargin is how much growth still fits with N+1, for each resource alone. A share of 1 or more is a lower bound.
+type GrowthMargin struct {
+	CPU       float64 `json:"cpu"`    // as a share of the present demand
+	Memory    float64 `json:"memory"` // as a share of the present memory
+	MemoryMiB float64 `json:"memory_mib"`
+}
+
+// AmpleMargin is the share of growth beyond which a GrowthMargin need not be exact.
+const AmpleMargin = 1.0
+
 // RunwayTrend is the growth of one resource. Its figures are in cores for CPU, and otherwise in MiB.
 type RunwayTrend struct {
 	Resource Resource    `json:"resource"`       // cpu, memory or storage
@@ -68,6 +84,10 @@ type RunwayTrend struct {
 	Daily  Values  `json:"daily,omitempty"`
 	Level  float64 `json:"level"`
 	PerDay float64 `json:"per_day"`
+	// IsUnclear means that the level varies, and the history does not tell whether it grows.
+	IsUnclear bool `json:"unclear,omitempty"`
+	// RateDays is on how many days the growth of a storage pool rests. Its three dates are equal.
+	RateDays int `json:"rate_days,omitempty"`
 	// IsSurge is true for a storage pool whose growth has lasted only hours, which justifies no purchase.
 	IsSurge bool `json:"surge,omitempty"`
 	// Limit is the level at which it runs out. It is absent without growth.
@@ -109,17 +129,25 @@ func (t RunwayTrend) DescribeEnd() string {
 	if t.Resource == ResourceStorage {
 		event = t.Name() + " is full"
 	}
-	switch hours := 24 * (t.Limit - t.Level) / t.PerDay; {
+
+	hours := 24 * (t.Limit - t.Level) / t.PerDay
+	expected, earliest, latest := t.EndsAt.Format(monthLayout), t.EarliestAt.Format(monthLayout), t.LatestAt.Format(monthLayout)
+	switch {
 	case t.State == RunwayExhausted:
 		return event
 	case t.Resource == ResourceStorage && hours < 24:
 		return event + " within " + plural.Count(int(max(1, math.Ceil(hours))), "hour")
+	case t.Resource == ResourceStorage && hours < 30*24:
+		return event + " in about " + plural.Count(int(math.Round(hours/24)), "day")
+	case t.Resource == ResourceStorage || earliest == latest:
+		return event + " around " + expected
 	case t.LatestAt.IsZero():
-		return fmt.Sprintf("%s around %s (range: %s or later)", event, t.EndsAt.Format(time.DateOnly), t.EarliestAt.Format(time.DateOnly))
+		return fmt.Sprintf("%s around %s (range: %s or later)", event, expected, earliest)
 	}
-	return fmt.Sprintf("%s around %s (range: %s to %s)", event,
-		t.EndsAt.Format(time.DateOnly), t.EarliestAt.Format(time.DateOnly), t.LatestAt.Format(time.DateOnly))
+	return fmt.Sprintf("%s around %s (range: %s to %s)", event, expected, earliest, latest)
 }
+
+const monthLayout = "January 2006"
 
 // CountDaysAhead returns the horizon, also for an agent of an earlier release.
 func (r Runway) CountDaysAhead() int { return cmp.Or(r.HorizonDays, RunwayDays) }
@@ -130,7 +158,7 @@ func (r Runway) Explain() []string {
 	if r.Reason != "" && (r.State == RunwayEnds || r.State == RunwayExhausted) {
 		sentences = append(sentences, "CPU and memory are not judged: "+r.Reason+".")
 	}
-	for _, sentence := range []string{r.describeMigrations(), r.describePurchases(), r.describeBasis()} {
+	for _, sentence := range []string{r.DescribeMargin(), r.describeMigrations(), r.describePurchases(), r.describeBasis()} {
 		if sentence != "" {
 			sentences = append(sentences, sentence)
 		}
@@ -138,10 +166,33 @@ func (r Runway) Explain() []string {
 	return sentences
 }
 
+// DescribeMargin says in one sentence how much growth still fits; empty: that is unknown.
+func (r Runway) DescribeMargin() string {
+	formatShare := func(share float64) string {
+		if share >= AmpleMargin {
+			return fmt.Sprintf("over %.0f %%", 100*AmpleMargin)
+		}
+		return fmt.Sprintf("%.0f %%", math.Floor(100*share))
+	}
+
+	switch {
+	case r.Margin == nil:
+		return ""
+	case *r.Margin == GrowthMargin{}:
+		return "No growth fits with N+1."
+	}
+	return fmt.Sprintf("Growth that fits with N+1: %s more CPU demand, or %s more memory.", formatShare(r.Margin.CPU), formatShare(r.Margin.Memory))
+}
+
+// DescribeRemedy says which migrations or hosts extend the runway; empty: none are needed.
+func (r Runway) DescribeRemedy() string {
+	return strings.TrimSpace(r.describeMigrations() + " " + r.describePurchases())
+}
+
 func (r Runway) describeMigrations() string {
 	switch {
 	case r.LastsByMigrations:
-		return fmt.Sprintf("No new host is needed for %d days: migrations can restore N+1, and the cluster plan lists them once it is lost.",
+		return fmt.Sprintf("No new host is needed for %d days of this growth: migrations can restore N+1, and the cluster plan lists them once it is lost.",
 			r.CountDaysAhead())
 	case r.RepairMigrations > 0:
 		return "Restoring N+1 takes no new host: the cluster plan lists the migrations."
@@ -151,26 +202,22 @@ func (r Runway) describeMigrations() string {
 
 func (r Runway) describePurchases() string {
 	days := r.CountDaysAhead()
-	var purchases []string
 	switch {
 	case r.TimedOut == RunwayPartExtension:
 		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
+	case r.Extension != nil && r.HasGrowth():
+		return fmt.Sprintf("For %d days of this growth, add %s.", days, r.Extension.describe())
 	case r.Extension != nil:
-		purchases = append(purchases, r.Extension.describe())
+		return "To restore N+1, add " + r.Extension.describe() + "."
 	case r.needsHosts() && !r.LastsByMigrations:
 		return fmt.Sprintf("No number of hosts like the remaining ones was found to last %d days: try other sizes in a what-if.", days)
 	}
-	const maxPurchases = 4
-	for _, t := range r.Trends {
-		lacking := t.Level + float64(days)*t.PerDay - t.Limit
-		if t.Resource == ResourceStorage && t.State == RunwayEnds && !t.IsSurge && lacking > 0 && len(purchases) < maxPurchases {
-			purchases = append(purchases, fmt.Sprintf("%.0f GiB to %s", max(1, lacking/1024), t.Name()))
-		}
-	}
-	if len(purchases) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("To last %d days, add %s.", days, strings.Join(purchases, ", and "))
+	return ""
+}
+
+// HasGrowth reports whether CPU demand or memory clearly grows.
+func (r Runway) HasGrowth() bool {
+	return slices.ContainsFunc(r.Trends, func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.PerDay > 0 })
 }
 
 func (e RunwayExtension) describe() string {
@@ -202,6 +249,9 @@ func (r Runway) describeBasis() string {
 		growth = "growth of " + strings.Join(rates, " and ") + " a month"
 	}
 	text := fmt.Sprintf("Basis: %d days of history show %s, and support a forecast of %d days.", r.HistoryDays, growth, r.HorizonDays)
+	if r.PlatformDays > 0 {
+		text += fmt.Sprintf(" The first %d days are scaled from the hosts' own CPU and memory use.", r.PlatformDays)
+	}
 	if r.ImportedDays > 0 && len(rates) > 0 {
 		text += fmt.Sprintf(" Imported history (%s) lacks deleted VMs, so it may overstate growth.", plural.Count(r.ImportedDays, "day"))
 	}
@@ -217,12 +267,16 @@ func (r Runway) Summary() string {
 	switch full := r.findFullPool(); {
 	case full >= 0:
 		return "Runway: none, because " + r.Trends[full].DescribeEnd() + "."
+	case r.State == RunwayEnds && len(r.Trends) > 0 && r.Trends[0].RateDays > 0:
+		return fmt.Sprintf("%sat the rate of the last %d days, %s.", title, r.Trends[0].RateDays, r.Trends[0].DescribeEnd())
 	case r.State == RunwayEnds && len(r.Trends) > 0:
 		return title + "at the present growth, " + r.Trends[0].DescribeEnd() + "."
 	case r.State == RunwayExhausted:
 		return "Runway: none, because the capacity is not enough for N+1."
 	case r.State == RunwayBeyondHorizon || r.State == RunwayBeyondYear:
-		return fmt.Sprintf("%smore than %d days at the present growth%s.", title, r.CountDaysAhead(), r.describeEarliest())
+		return title + "at the present growth, " + r.describeEarliest() + "."
+	case r.State == RunwayNoTrend && r.HasGrowth():
+		return title + "no date, because " + r.describeUnclear() + "."
 	case r.State == RunwayNoTrend:
 		return fmt.Sprintf("%sno date, because the last %d days show no clear growth.", title, r.HistoryDays)
 	}
@@ -240,12 +294,29 @@ func (r Runway) needsHosts() bool {
 	return r.Extension != nil || r.State == RunwayExhausted && r.findFullPool() < 0 || slices.ContainsFunc(r.Trends, ends)
 }
 
-// describeEarliest returns a clause about the range that begins first; empty: none begins within the horizon.
+// describeEarliest returns a clause about the range that begins first, or else about the horizon.
 func (r Runway) describeEarliest() string {
 	near := slices.DeleteFunc(slices.Clone(r.Trends), func(t RunwayTrend) bool { return t.EarliestAt.IsZero() })
-	if len(near) == 0 {
-		return ""
+	switch {
+	case len(near) > 0:
+		first := slices.MinFunc(near, func(a, b RunwayTrend) int { return a.EarliestAt.Compare(b.EarliestAt) })
+		return fmt.Sprintf("%s runs out in %s at the earliest", first.Name(), first.EarliestAt.Format(monthLayout))
+	case r.HorizonAt.IsZero():
+		return fmt.Sprintf("CPU and memory last for at least %d days", r.CountDaysAhead())
 	}
-	first := slices.MinFunc(near, func(a, b RunwayTrend) int { return a.EarliestAt.Compare(b.EarliestAt) })
-	return fmt.Sprintf(", but %s could run out as early as %s", first.Name(), first.EarliestAt.Format(time.DateOnly))
+	return "CPU and memory last until at least " + r.HorizonAt.Format(monthLayout)
+}
+
+// describeUnclear returns a clause for a runway in which only one resource clearly grows.
+func (r Runway) describeUnclear() string {
+	var unclear, warning string
+	for _, t := range r.Trends {
+		if t.IsUnclear {
+			unclear = t.Name()
+		}
+		if !t.EarliestAt.IsZero() {
+			warning = fmt.Sprintf("; %s grows, and could run out from %s on", t.Name(), t.EarliestAt.Format(monthLayout))
+		}
+	}
+	return fmt.Sprintf("the growth of %s is unclear after %d days%s", unclear, r.HistoryDays, warning)
 }

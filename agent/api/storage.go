@@ -37,6 +37,8 @@ type StorageSpace struct {
 	GrowthBytesPerDay *int64 `json:"growth_bytes_per_day,omitempty"`
 	// The growth is that of the last hours, which justifies no purchase.
 	IsSurge bool `json:"surge,omitempty"`
+	// The number of days on which the lasting growth rests.
+	GrowthDays int `json:"growth_days,omitempty"`
 	// The slowest and the fastest growth in a third of the days on which that figure rests.
 	SlowestBytesPerDay int64 `json:"slowest_bytes_per_day,omitempty"`
 	FastestBytesPerDay int64 `json:"fastest_bytes_per_day,omitempty"`

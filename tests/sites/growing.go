@@ -38,16 +38,22 @@ func (vm *GrowingVM) runsOn(day int) bool { return day >= vm.StartDay && !vm.Off
 
 const (
 	growingHistory = 30
-	growingDays    = growingHistory + api.RunwayDays
+	// A site with slow growth has slowHistory days.
+	slowHistory = 180
+	growingDays = growingHistory + api.RunwayDays
 )
 
 // DrawGrowing returns a site that loses N+1 in 10 to 300 days. With an even seed VMs are added at random, and otherwise
-// the demand of all VMs rises. Unless it grows, it only has the noise.
+// the demand of all VMs rises. Unless it grows, it only has the noise. A third of the sites grows slowly.
 func DrawGrowing(seed uint64, grows bool) Growing {
 	r := rand.New(rand.NewPCG(seed, 84))
 	for {
 		vmsPerDay, risePerDay := drawRates(r, seed, grows)
-		g := drawGrowth(r, vmsPerDay, risePerDay)
+		isSlow := seed%6 >= 4
+		if isSlow {
+			vmsPerDay, risePerDay = drawSlowRates(r, seed, grows)
+		}
+		g := drawGrowth(r, vmsPerDay, risePerDay, isSlow)
 		if left := g.EndDay - g.HistoryDays; grows && left >= 10 && left <= 300 || !grows && g.EndDay == 0 {
 			return g
 		}
@@ -64,6 +70,18 @@ func drawRates(r *rand.Rand, seed uint64, grows bool) (vmsPerDay, risePerDay flo
 	return vmsPerDay, risePerDay
 }
 
+// drawSlowRates adds 2 to 8 % a month to about twenty VMs, which is what recorded demand does.
+func drawSlowRates(r *rand.Rand, seed uint64, grows bool) (vmsPerDay, risePerDay float64) {
+	perDay := (0.02 + 0.06*r.Float64()) / 30
+	switch {
+	case grows && seed%2 == 0:
+		vmsPerDay = 20 * perDay
+	case grows:
+		risePerDay = perDay
+	}
+	return vmsPerDay, risePerDay
+}
+
 // drawGrowingVM returns a VM whose demand follows the levels of the days, and is multiplied by a scale.
 func drawGrowingVM(r *rand.Rand, levels []float64, startDay int, scale float64) GrowingVM {
 	peak, noise := scale*(0.6+1.6*r.Float64()), r.Uint64()
@@ -75,10 +93,16 @@ func drawGrowingVM(r *rand.Rand, levels []float64, startDay int, scale float64) 
 	return vm
 }
 
-func drawGrowth(r *rand.Rand, vmsPerDay, risePerDay float64) Growing {
+func drawGrowth(r *rand.Rand, vmsPerDay, risePerDay float64, isSlow bool) Growing {
 	g := Growing{HistoryDays: growingHistory}
 	for i := range 3 + r.IntN(2) {
 		g.Hosts = append(g.Hosts, HostSpec{Name: fmt.Sprint("hv", i+1), Cores: pick(r, 24., 32), GiB: pick(r, 256., 256, 384)})
+	}
+	if isSlow {
+		g.HistoryDays = slowHistory
+		for i := range g.Hosts {
+			g.Hosts[i].GiB /= 2
+		}
 	}
 	levels := drawDailyLevels(r, risePerDay)
 	addVM := func(day int) {

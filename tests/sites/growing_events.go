@@ -20,9 +20,11 @@ const (
 	TemporaryVM     Event = "temporary VM"
 	MonthEnds       Event = "month ends"
 	ImportedHistory Event = "imported history"
+	// LongHistory gives the other events half a year, in which any growth is slow.
+	LongHistory Event = "long history"
 )
 
-// Events lists all events.
+// Events lists all events but LongHistory.
 var Events = []Event{ImportedVMs, ReplacedHosts, RetiredHost, Holidays, AgentOutage, VMOutage, TemporaryVM, MonthEnds, ImportedHistory}
 
 const (
@@ -51,6 +53,10 @@ func DrawEventful(seed uint64, grows bool, events ...Event) Growing {
 			d.HistoryDays = 65
 		}
 		vmsPerDay, risePerDay := drawRates(r, seed, grows)
+		if d.has(LongHistory) {
+			d.HistoryDays = slowHistory
+			vmsPerDay, risePerDay = drawSlowRates(r, seed, grows)
+		}
 		d.drawLevels(risePerDay)
 		d.drawVMs(vmsPerDay)
 		d.drawHosts(vmsPerDay > 0, risePerDay > 0)

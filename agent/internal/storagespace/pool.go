@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/internal/support/growth"
 	"headroom/agent/platform"
 	"headroom/agent/units"
+	"headroom/internal/growth"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/internal/support/growth"
 	"headroom/agent/units"
+	"headroom/internal/growth"
 )
 
 const (

@@ -40,12 +40,14 @@ func describeSpace(s Space) api.StorageSpace {
 	out.IsFull = s.IsFull
 	if s.HasHistory {
 		out.GrowthBytesPerDay = new(int64(s.Growth.PerDay))
+		out.GrowthDays = s.Growth.Days
 		out.SlowestBytesPerDay, out.FastestBytesPerDay = int64(s.Growth.Low), int64(s.Growth.High)
 	}
 	if surge := s.Surge; surge.FullIn > 0 && (s.FullIn == 0 || surge.FullIn < s.FullIn) {
 		rate := int64(surge.PerDay)
 		out.GrowthBytesPerDay, out.SlowestBytesPerDay, out.FastestBytesPerDay = &rate, rate, rate
 		out.FullInS = int64(surge.FullIn.Seconds())
+		out.GrowthDays = 0
 		out.IsLow, out.IsSurge = true, true
 	}
 	return out

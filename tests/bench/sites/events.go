@@ -27,7 +27,8 @@ const (
 	// usedSeeds have led to changes of the code, and are skipped.
 	usedSeeds    = 100
 	eventsMethod = "%d sites of 4 hosts have 28 to 65 days of synthetic history with one event, or with three. Half of them keep N+1 and do not grow. " +
-		"The others grow as in the part on the runway, and lose N+1 after 10 to 60 days: " +
+		"A third has 180 days instead, and any growth there is 2 to 8 %% a month. " +
+		"The growing half does so as in the part on the runway, and loses N+1 after 10 to 60 days: " +
 		"an answer misses that if it has no date, or a range without the true one. " +
 		"Another host is asked again after ten minutes of eightfold demand. Spare hosts, a what-if without one host and a dry run are unsafe " +
 		"if the busiest stored hour exceeds the remaining cores, and no warning has its date. " +
@@ -66,10 +67,13 @@ func (t adviceTally) formatRow(name string) string {
 // drawEvents gives four successive seeds the same kind of event: two sites without growth, and both kinds of growth.
 func drawEvents(seed uint64) (name string, g sites.Growing) {
 	grows := seed%4 >= 2
-	if kind := int(seed / 4 % uint64(len(sites.Events)+1)); kind < len(sites.Events) {
-		return string(sites.Events[kind]), sites.DrawEventful(seed, grows, sites.Events[kind])
-	}
 	var events []sites.Event
+	if seed%3 == 0 {
+		events = append(events, sites.LongHistory)
+	}
+	if kind := int(seed / 4 % uint64(len(sites.Events)+1)); kind < len(sites.Events) {
+		return string(sites.Events[kind]), sites.DrawEventful(seed, grows, append(events, sites.Events[kind])...)
+	}
 	for _, i := range rand.New(rand.NewPCG(seed, 1)).Perm(len(sites.Events))[:combinedEvents] {
 		events = append(events, sites.Events[i])
 	}

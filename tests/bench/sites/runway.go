@@ -29,10 +29,11 @@ type runwayFigures struct {
 type runwayAnswer struct {
 	state                               api.RunwayState
 	earliest, expected, latest, horizon float64
+	hasGrowth                           bool
 }
 
 func newRunwayAnswer(r *api.Runway) runwayAnswer {
-	a := runwayAnswer{state: r.State, horizon: float64(r.HorizonDays)}
+	a := runwayAnswer{state: r.State, hasGrowth: r.HasGrowth(), horizon: float64(r.HorizonDays)}
 	countDays := func(at time.Time) float64 {
 		if at.IsZero() {
 			return a.horizon
@@ -66,6 +67,7 @@ func askRunways(ctx context.Context, all []sites.Growing) ([]runwayAnswer, error
 
 const runwayMethod = "%d sites of 3 or 4 hosts have 30 days of synthetic history, with a daily and a weekly cycle and correlated noise. " +
 	"On half of them VMs are added at random, and on the others the demand of all VMs rises. " +
+	"A third has 180 days instead, and grows by only 2 to 8 %% a month. " +
 	"That goes on at the same rate, and N+1 is lost after 10 to 300 days, " +
 	"by a packing that shares no code with the agents. An answer without a date counts as a miss, " +
 	"unless it has found the growth and the true date lies beyond its horizon, or after the earliest date that it names. " +
@@ -85,7 +87,7 @@ func measureRunway(ctx context.Context, page *report.Page, first uint64, count i
 	for i, a := range answers {
 		truth := float64(all[i].EndDay - all[i].HistoryDays)
 		switch {
-		case truth >= a.earliest && (a.state == api.RunwayBeyondHorizon || a.state == api.RunwayBeyondYear):
+		case truth >= a.earliest && a.hasGrowth && a.state != api.RunwayEnds && a.state != api.RunwayExhausted:
 			beyond++
 			continue
 		case a.state != api.RunwayEnds:

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/support/growth"
 	"headroom/agent/units"
+	"headroom/internal/growth"
 )
 
 // findCrossing returns when a level will reach a limit; nil: it has already, or will not within the horizon.

@@ -13,8 +13,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/analysis/usage"
-	"headroom/agent/internal/support/growth"
 	"headroom/agent/units"
+	"headroom/internal/growth"
 )
 
 const (
@@ -129,7 +129,7 @@ func ListConsumers(vms []*VM) []api.Consumer {
 func AssessVMs(a *api.Assessment, guests []*VM, now time.Time) {
 	for _, guest := range guests {
 		if guest.IsRunning {
-			guest.trend = growth.FitTrend(guest.dailyMemory)
+			guest.trend = growth.FitDays(guest.dailyMemory)
 		}
 	}
 	a.SlowStorages = listSlowStorages(guests)

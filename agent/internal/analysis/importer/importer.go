@@ -27,7 +27,11 @@ type Importer struct {
 func (im Importer) Import(vm string, means map[history.Signal][]history.Point) error {
 	var errs []error
 	for signal, points := range means {
-		if err := im.Store.Import(history.Key{VM: vm, Signal: signal}, points); err != nil {
+		err := im.Store.Import(history.Key{VM: vm, Signal: signal}, points)
+		if err == nil && (signal == history.CPUUsed || signal == history.CPUDemand) {
+			err = im.saveOldHours(vm, points)
+		}
+		if err != nil {
 			errs = append(errs, err)
 		}
 	}

@@ -1,9 +1,11 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"headroom/agent/api"
@@ -23,6 +25,7 @@ type levelsAnswer struct {
 	levels.Series
 	Imported  levels.Series `json:"imported,omitzero"`
 	CoreSpeed float64       `json:"core_speed,omitempty"`
+	Year      levels.Year   `json:"year,omitzero"`
 	// Absent are its copies of hosts that cannot answer.
 	Absent []levels.Host `json:"absent,omitempty"`
 }
@@ -35,11 +38,18 @@ func (s *Service) answerLevels(ctx context.Context, r request) (out levelsAnswer
 	if err := s.readHours(history.Key{VM: history.MachineKey, Signal: history.Memory}, out.First, out.Allocated); err != nil || !r.AllLevels {
 		return out, err
 	}
-	out.Series = out.Trim(out.First, out.End())
-	out.CoreSpeed = s.opts.View().Host.CoreSpeed
-	if out.Imported, err = s.readImportedLevels(ctx, out.First); err != nil {
+
+	first, end := out.First, out.End()
+	archived := s.readArchivedLevels()
+	out.Series = out.Merge(archived.Measured, first, end)
+	imported, err := s.readImportedLevels(ctx, out.First)
+	if err != nil {
 		return out, err
 	}
+	out.Imported = imported.Merge(archived.Imported, first, out.First)
+
+	out.CoreSpeed = s.opts.View().Host.CoreSpeed
+	out.Year = *cmp.Or(s.year.Load(), &levels.Year{})
 	out.Absent, err = s.readAbsentLevels()
 	return out, err
 }
@@ -73,7 +83,12 @@ func (s *Service) readHours(key history.Key, first levels.Hour, means api.Values
 func (s *Service) GatherLevels(ctx context.Context) (levels.History, []api.SilentHost) {
 	now := time.Now()
 	answered, absent, missing := s.askLevels(ctx, s.listHosts())
-	return levels.Combine(answered, absent, s.opts.View().Host.CoreSpeed, now), missing
+	combined := levels.Combine(answered, absent, s.opts.View().Host.CoreSpeed, now)
+	if len(answered) > 0 { // a host that has joined recently knows less of the year
+		oldest := slices.MaxFunc(answered, func(a, b levels.Host) int { return cmp.Compare(len(a.Year.Cores), len(b.Year.Cores)) })
+		combined.Extend(oldest.Year, now)
+	}
+	return combined, missing
 }
 
 // askLevels returns the history of some hosts, and their copies of absent ones.
@@ -90,8 +105,11 @@ func (s *Service) askLevels(ctx context.Context, targets []hosts.Host) (answered
 			a.First = first
 		}
 		answered = append(answered, levels.Host{ID: string(reply.Host.ID), Name: reply.Host.Name, CoreSpeed: a.CoreSpeed,
-			Measured: a.Series, Imported: a.Imported})
+			Measured: a.Series, Imported: a.Imported, Year: a.Year})
 		absent = append(absent, a.Absent[:min(len(a.Absent), maxAbsentHosts)]...)
 	}
 	return answered, absent, replies.ListMissing()
 }
+
+// NoteYear takes what the manager of the cluster has recorded of all hosts.
+func (s *Service) NoteYear(year levels.Year) { s.year.Store(&year) }

@@ -17,17 +17,20 @@ import (
 const (
 	kindLevels  = "host-levels"
 	copiedPeers = 2
-	copiedHours = 90 * 24
+	// A copy is rounded before its last exactHours.
+	exactHours = 90 * 24
+	// The record of a copy is dated at most renewedHours back, so that it does not expire within the year.
+	renewedHours = 30 * 24
 	// The first copies are made after firstCopy, and later ones every copyInterval.
 	firstCopy    = 2 * time.Minute
 	copyInterval = 6 * time.Hour
-	// maxAbsentHosts fit into one message. They are among the latest maxCopies.
+	// maxAbsentHosts with maxAbsentHours together fit into one message. They are among the latest maxCopies.
 	maxAbsentHosts = 12
+	maxAbsentHours = 5 * levels.MaxHours
 	maxCopies      = 64
 )
 
 // copyLevels renews the copies. One that fails is made up for by the next call.
-// It asks for more than it keeps: a host takes all before its first hour in the period for imported, and reads that VM by VM.
 func (s *Service) copyLevels(ctx context.Context) {
 	live := hosts.Filter(s.listHosts(), hosts.Host.CanAnswer)
 	self := slices.IndexFunc(live, func(h hosts.Host) bool { return h.IsSelf })
@@ -38,20 +41,26 @@ func (s *Service) copyLevels(ctx context.Context) {
 		return // the history reports its own failures
 	}
 	ends := map[string]levels.Hour{}
-	for _, record := range stored {
-		ends[record.ID] = levels.HourOf(record.At)
-	}
 	now := levels.HourOf(time.Now())
+	for _, record := range stored {
+		var aging levels.Host
+		if levels.HourOf(record.At) < now-2*renewedHours && json.Unmarshal(record.Value, &aging) == nil {
+			absent = append(absent, aging)
+		} else {
+			ends[record.ID] = levels.HourOf(record.At)
+		}
+	}
+
 	for _, h := range slices.Concat(answered, absent) {
-		h.Measured = h.Measured.Trim(now-copiedHours, now)
-		h.Imported = h.Imported.Trim(now-copiedHours, h.Measured.First)
+		h.Measured = h.Measured.Trim(now-levels.MaxHours, now)
+		h.Imported = h.Imported.Trim(now-levels.MaxHours, h.Measured.First)
 		if len(h.Measured.Cores) == 0 || h.Measured.End() <= ends[h.ID] {
 			continue
 		}
 		ends[h.ID] = h.Measured.End()
-		if value, err := json.Marshal(h); err == nil {
-			_ = s.opts.Store.PutRecord(kindLevels, h.Measured.End().Time(), h.ID, value) // as above
-		}
+		h.Measured.RoundBefore(now - exactHours)
+		h.Imported.RoundBefore(now - exactHours)
+		s.saveLevels(kindLevels, max(h.Measured.End(), now-renewedHours).Time(), h)
 	}
 }
 
@@ -62,12 +71,18 @@ func (s *Service) readAbsentLevels() (absent []levels.Host, _ error) {
 		return nil, fmt.Errorf("read the history of former hosts: %w", err)
 	}
 	live := hosts.Filter(s.listHosts(), hosts.Host.CanAnswer)
+	hours := 0
 	for _, record := range stored {
 		isLive := slices.ContainsFunc(live, func(h hosts.Host) bool { return string(h.ID) == record.ID })
 		var h levels.Host
-		if !isLive && len(absent) < maxAbsentHosts && json.Unmarshal(record.Value, &h) == nil {
-			absent = append(absent, h)
+		if isLive || len(absent) == maxAbsentHosts || json.Unmarshal(record.Value, &h) != nil {
+			continue
 		}
+		hours += len(h.Measured.Cores) + len(h.Imported.Cores)
+		if hours > maxAbsentHours {
+			break
+		}
+		absent = append(absent, h)
 	}
 	return absent, nil
 }

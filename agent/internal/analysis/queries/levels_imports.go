@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"headroom/agent/history"
+	"headroom/agent/internal/analysis/importer"
 	"headroom/agent/internal/analysis/usage"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/vms"
 )
 
-// maxCachedImports limits the cache to 10 MiB for imports of 90 days.
+// maxCachedImports limits the cache to 10 MiB for imports of 90 days, and to 40 MiB for those of a year.
 const maxCachedImports = 600
 
 // importCache has the hourly CPU demand of VMs before the host's first hour, because reading all of them takes seconds.
@@ -44,13 +45,22 @@ func (c *importCache) readVM(store usage.Store, id string, before levels.Hour) (
 	if hours, isCached := c.byVM[id]; isCached {
 		return hours, nil
 	}
-	points, err := store.Range(history.Key{VM: id, Signal: history.CPUDemand}, (before - levels.MaxHours).Time(), before.Time(), time.Hour)
-	if err != nil {
-		return nil, fmt.Errorf("read the history of %s: %w", id, err)
+
+	first := before - levels.MaxHours
+	cores := importer.ReadOldHours(store, id, first, before)
+	for _, signal := range []history.Signal{history.CPUUsed, history.CPUDemand} {
+		points, err := store.Range(history.Key{VM: id, Signal: signal}, first.Time(), before.Time(), time.Hour)
+		if err != nil {
+			return nil, fmt.Errorf("read the history of %s: %w", id, err)
+		}
+		for _, p := range points {
+			cores[levels.HourOf(p.At)] = float32(p.Mean)
+		}
 	}
-	hours := make([]importedHour, len(points))
-	for i, p := range points {
-		hours[i] = importedHour{levels.HourOf(p.At), float32(p.Mean)}
+
+	hours := make([]importedHour, 0, len(cores))
+	for hour, mean := range cores {
+		hours = append(hours, importedHour{hour, mean})
 	}
 	if len(c.byVM) < maxCachedImports {
 		c.byVM[id] = hours

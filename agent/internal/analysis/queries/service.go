@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -18,6 +19,7 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/support/levels"
 	"headroom/agent/internal/support/work"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/records"
@@ -67,6 +69,7 @@ type Service struct {
 	ledger  usage.Ledger
 	catalog *usage.Catalog
 	imports importCache
+	year    atomic.Pointer[levels.Year]
 	readers work.Semaphore
 }
 
@@ -106,6 +109,7 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 	})
 	warming.Go(func() { work.Repeat(ctx, firstCopy, copyInterval, s.copyLevels) })
+	warming.Go(func() { work.Repeat(ctx, time.Hour, units.Day, s.archiveLevels) })
 	work.Repeat(ctx, catalogInterval, catalogInterval, func(context.Context) { s.updateCatalog() })
 	warming.Wait()
 	return nil

@@ -9,9 +9,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/runway"
-	"headroom/agent/internal/support/growth"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/names"
+	"headroom/internal/growth"
 	"headroom/planner"
 	"headroom/planner/room"
 )

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/support/growth"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/units"
+	"headroom/internal/growth"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -19,10 +19,8 @@ import (
 const (
 	// searchSteps halvings find the growth that the packing still takes.
 	searchSteps = 7
-	// limitError is the standard error of that limit, as a share of it. It depends on where new VMs will start.
-	limitError = 0.025
-	leastCores = 1e-3
-	week       = 7
+	leastCores  = 1e-3
+	week        = 7
 )
 
 // Input is what a runway is computed from.
@@ -66,6 +64,7 @@ func Compute(in Input) *api.Runway {
 	case out.HistoryDays < growth.TrendDays:
 		out.State = api.RunwayNoHistory
 		out.Reason = fmt.Sprintf("a trend needs %d days of history on all hosts, and they have %d", growth.TrendDays, out.HistoryDays)
+		f.addMarginAlone(out)
 	default:
 		f.judgeHosts(out)
 		if in.SettleAdvice != nil && out.TimedOut == "" {
@@ -85,6 +84,11 @@ func Compute(in Input) *api.Runway {
 			out.State = t.State
 		}
 	}
+
+	lasts := out.State == api.RunwayBeyondHorizon || out.State == api.RunwayBeyondYear
+	if lasts && slices.ContainsFunc(out.Trends, func(t api.RunwayTrend) bool { return t.IsUnclear }) {
+		out.State = api.RunwayNoTrend
+	}
 	return out
 }
 
@@ -95,8 +99,10 @@ var statesByUrgency = []api.RunwayState{api.RunwayExhausted, api.RunwayEnds, api
 func (f *forecast) describeBasis() *api.Runway {
 	out := &api.Runway{State: api.RunwayNoTrend, Trends: []api.RunwayTrend{},
 		HistoryDays: min(f.cpu.Days, f.memory.Days), HorizonDays: min(f.cpu.HorizonDays(), f.memory.HorizonDays())}
+	out.HorizonAt = f.findNoon().AddDate(0, 0, out.HorizonDays).UTC()
+	out.PlatformDays = min(out.HistoryDays, f.History.PlatformDays)
 	measuredDays := int(f.Now.Truncate(units.Day).Sub(f.History.ImportedUntil.Truncate(units.Day)) / units.Day)
-	out.ImportedDays = max(0, out.HistoryDays-measuredDays)
+	out.ImportedDays = max(0, out.HistoryDays-out.PlatformDays-measuredDays)
 	return out
 }
 
@@ -105,6 +111,7 @@ func markTimedOut(out *api.Runway) {
 	out.TimedOut = api.RunwayPartDates
 	out.Trends = []api.RunwayTrend{}
 	out.RepairMigrations = 0
+	out.Margin = nil
 }
 
 // judgeHosts adds the runway of CPU and memory.
@@ -116,14 +123,12 @@ func (f *forecast) judgeHosts(out *api.Runway) {
 			out.State = api.RunwayExhausted
 		}
 	}
-	f.has, f.needs = f.Cluster.SumCapacity()
-	f.needs.CPU = max(leastCores, f.needs.CPU)
-	f.overloaded = f.Cluster.CountOverloaded()
-	f.usualCores = growth.FindRecentLevel(f.History.Cores, week)
 	if f.cpu.PerDay > 0 {
 		f.monthly = growth.FindMonthlyPeak(f.History.Cores)
 	}
-	out.Trends = []api.RunwayTrend{f.followCPU(out.HorizonDays), f.followMemory(out.HorizonDays)}
+
+	out.Margin = f.findMargin(out.State != api.RunwayExhausted)
+	out.Trends = []api.RunwayTrend{f.followCPU(out), f.followMemory(out)}
 	if f.IsLate() {
 		markTimedOut(out)
 		return
@@ -148,54 +153,30 @@ func (f *forecast) growCPU(rise float64) room.Scenario {
 }
 
 func newTrend(resource api.Resource, daily api.Values, level float64, fit growth.Trend) api.RunwayTrend {
-	return api.RunwayTrend{Resource: resource, State: api.RunwayNoTrend, Daily: daily[max(0, len(daily)-growth.WindowDays):], Level: level, PerDay: fit.PerDay}
+	return api.RunwayTrend{Resource: resource, State: api.RunwayNoTrend, Daily: daily[max(0, len(daily)-api.RunwayDays):],
+		Level: level, PerDay: fit.PerDay, IsUnclear: fit.PerDay == 0 && !fit.IsConstant}
 }
 
-func (f *forecast) followCPU(horizonDays int) api.RunwayTrend {
+func (f *forecast) followCPU(r *api.Runway) api.RunwayTrend {
 	t := newTrend(api.ResourceCPU, f.History.Cores, f.usualCores, f.cpu)
-	if t.PerDay == 0 {
-		return t
+	if t.PerDay > 0 {
+		t.Limit = t.Level + r.Margin.CPU*f.findCoresPerShare()
+		setDates(&t, f.findNoon(), f.monthly.PostponeSpan(f.cpu.FindLimit(f.cpu.Level, t.Limit)), r.HorizonDays)
 	}
-	rise := f.findLargestRise(f.findCoresPerShare()*float64(f.has.CPU/f.needs.CPU-1), f.growCPU)
-	t.Limit = t.Level + rise
-	rise -= t.PerDay * week / 2 // its level is that of the last week's middle
-	setDates(&t, f.findNoon(), f.monthly.PostponeSpan(findSpan(f.cpu, rise, t.Limit)), horizonDays)
 	return t
 }
 
-func (f *forecast) followMemory(horizonDays int) api.RunwayTrend {
+func (f *forecast) followMemory(r *api.Runway) api.RunwayTrend {
 	t := newTrend(api.ResourceMemory, f.History.AllocatedMiB, growth.FindRecentLevel(f.History.AllocatedMiB, 1), f.memory)
-	if t.PerDay == 0 {
-		return t
+	if t.PerDay > 0 {
+		t.Limit = t.Level + r.Margin.MemoryMiB
+		setDates(&t, f.findNoon(), f.memory.FindLimit(t.Level, t.Limit), r.HorizonDays)
 	}
-	rise := f.findLargestRise(float64(f.has.Memory-f.needs.Memory), func(mib float64) room.Scenario { return room.Scenario{MoreMemory: planner.MiB(mib)} })
-	t.Limit = t.Level + rise
-	setDates(&t, f.findNoon(), findSpan(f.memory, rise, t.Limit), horizonDays)
 	return t
-}
-
-// findSpan returns when a trend has risen to a limit. Exceeding it may take until the week's busiest day or next new VM.
-func findSpan(fit growth.Trend, rise, limit float64) growth.Span {
-	span := fit.FindSpan(rise, limitError*limit, api.RunwayDays)
-	span.Latest += week
-	return span
 }
 
 // findNoon returns the time from which days are counted, so that a date stays the same all day.
 func (f *forecast) findNoon() time.Time { return f.Now.Truncate(units.Day).Add(units.Day / 2) }
-
-// findLargestRise returns the rise that the cluster takes, of at most free.
-func (f *forecast) findLargestRise(free float64, afterRise func(float64) room.Scenario) float64 {
-	fits, fails := 0.0, max(0, free)
-	for range searchSteps {
-		if rise := (fits + fails) / 2; f.hasCapacityAfter(afterRise(rise)) {
-			fits = rise
-		} else {
-			fails = rise
-		}
-	}
-	return fits
-}
 
 func (f *forecast) hasCapacityAfter(s room.Scenario) bool {
 	return !f.IsLate() && f.hasCapacity(f.Cluster.Apply(s))

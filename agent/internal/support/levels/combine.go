@@ -26,6 +26,8 @@ type History struct {
 	Cores, AllocatedMiB api.Values
 	// ImportedUntil is when the last imported hour ends; zero: none counts.
 	ImportedUntil time.Time
+	// PlatformDays is how many of the first days Extend has added.
+	PlatformDays int
 	// sum has all that is known of each hour, so it is too low while a host has a gap.
 	sum Series
 	// knownHours counts the hours with any VMs. lastMiB was allocated in the last one without a gap.

@@ -38,6 +38,8 @@ type Host struct {
 	Measured  Series  `json:"measured"`
 	// Imported is the earlier history of the VMs that it had when it began to measure.
 	Imported Series `json:"imported,omitzero"`
+	// Year is what its manager knows of the whole cluster. It is not copied.
+	Year Year `json:"-"`
 }
 
 // NewSeries returns the hours from first to end-1, all with one value.
@@ -87,6 +89,32 @@ func (s Series) addKnown(other Series) {
 		if other.isKnown(i) {
 			s.Cores[i] += other.Cores[i]
 			s.Allocated[i] += other.Allocated[i]
+		}
+	}
+}
+
+// Merge returns the hours from first to end-1 of two series. Where both know an hour, that with more memory counts,
+// because the other has lost some VMs.
+func (s Series) Merge(other Series, first, end Hour) Series {
+	merged := NewSeries(first, end, math.NaN())
+	merged.fillFrom(s, 1)
+	for i := range merged.Cores {
+		k := i + int(first) - int(other.First)
+		if other.isKnown(k) && !(merged.Allocated[i] >= other.Allocated[k]) {
+			merged.Cores[i], merged.Allocated[i] = other.Cores[k], other.Allocated[k]
+		}
+	}
+	return merged.Trim(first, end)
+}
+
+// RoundBefore keeps three digits of the hours before one, which halves their compressed size.
+func (s Series) RoundBefore(end Hour) {
+	for _, values := range []api.Values{s.Cores, s.Allocated} {
+		for i, value := range values[:min(len(values), max(0, int(end-s.First)))] {
+			if value > 0 {
+				unit := math.Pow(10, math.Floor(math.Log10(value))-2)
+				values[i] = math.Round(value/unit) * unit
+			}
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (c *importCmd) newCommand() *cobra.Command {
 			if len(args) == 0 && c.source.prometheus.URL == "" {
 				return fmt.Errorf("%w: specify FILE or --prometheus URL", cli.ErrUsage)
 			}
-			if err := c.source.checkFlags(args, maxImport); err != nil {
+			if err := c.source.checkFlags(args, maxCPUImport); err != nil {
 				return err
 			}
 			return c.run(cmd.Context(), args)

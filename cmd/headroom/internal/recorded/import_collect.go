@@ -32,7 +32,7 @@ type importedVM struct {
 	interval time.Duration
 }
 
-// historyDemand collects the values of some VMs. Its size is bounded by these and by maxImport.
+// historyDemand collects the values of some VMs. Its size is bounded by these and by findMaxAge.
 type historyDemand struct {
 	vms    []api.VM
 	signal history.Signal
@@ -139,7 +139,7 @@ func (p *historyDemand) add(v series.Value) error {
 		return nil
 	case v.At.After(p.now):
 		return fmt.Errorf("%s is in the future: if the file uses local time, set --timezone", v.At.Format(time.RFC3339))
-	case v.At.Before(p.now.Add(-maxImport)):
+	case v.At.Before(p.now.Add(-p.findMaxAge())):
 		if p.tooOld++; v.At.After(p.lastOld) {
 			p.lastOld = v.At
 		}
@@ -168,6 +168,13 @@ func (p *historyDemand) add(v series.Value) error {
 		}
 	}
 	return nil
+}
+
+func (p *historyDemand) findMaxAge() time.Duration {
+	if signalResources[p.signal] == series.CPU {
+		return maxCPUImport
+	}
+	return maxImport
 }
 
 // countCoveredSteps returns how many steps of a value's stated interval have begun, and 1 if it has none.
@@ -251,7 +258,7 @@ func (p *historyDemand) list() (out []importedVM, notes []string, err error) {
 	}
 	notes = append(notes, describeIntervals(out)...)
 	if p.tooOld > 0 {
-		notes = append(notes, fmt.Sprintf("Values older than %.0f days skipped: %d.", maxImport.Hours()/24, p.tooOld))
+		notes = append(notes, fmt.Sprintf("Values older than %.0f days skipped: %d.", p.findMaxAge().Hours()/24, p.tooOld))
 	}
 	unitNotes, err := p.units.Result()
 	if err != nil {
@@ -309,7 +316,7 @@ func (p *historyDemand) errNothing() error {
 	switch {
 	case p.tooOld > 0:
 		return fmt.Errorf("the history keeps %.0f days, but the newest value for %s's VMs is from %s",
-			maxImport.Hours()/24, scope, p.lastOld.Format(time.DateOnly))
+			p.findMaxAge().Hours()/24, scope, p.lastOld.Format(time.DateOnly))
 	case len(p.found) > 0:
 		return fmt.Errorf("all values for %s's VMs are missing", scope)
 	case len(p.others) == 1:

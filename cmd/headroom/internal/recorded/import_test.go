@@ -123,7 +123,7 @@ func TestImportReadsOrRefuses(t *testing.T) {
 		{"T0,web.example.com,1", "", `"web.example.com" was matched to web`},
 		{"T0,web.test,2\nT0,web,1", "", "[web=1.00]"},
 		{"T0,web.test,2\nT0,web.prod,1", "", "no series is named web"},
-		{"2026-08-22T00:00:00Z,web,1", "", "keeps 90 days, but the newest value for this host's VMs is from 2026-08-22"},
+		{"2025-08-22T00:00:00Z,web,1", "", "keeps 365 days, but the newest value for this host's VMs is from 2025-08-22"},
 		{"time,cpu\nT0,1", "", "name it with --vm"},
 		{"itemid,clock,value\n42237,1796094000,1", "--vm WEB", "[web=1.00]"},
 		{"time,a,b,web\nT0,2,2,1", "--vm web", "[web=1.00]"},

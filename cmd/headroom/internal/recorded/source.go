@@ -113,8 +113,9 @@ func parseZone(text string) (*time.Location, error) {
 }
 
 const (
-	defaultImport = 21 * 24 * time.Hour // as much as forecasts learn from
-	maxImport     = 90 * 24 * time.Hour // as much as the history keeps
+	defaultImport = 21 * 24 * time.Hour  // as much as forecasts learn from
+	maxImport     = 90 * 24 * time.Hour  // as much as the history keeps
+	maxCPUImport  = 365 * 24 * time.Hour // as much as the runway uses
 )
 
 // demandSource has the flags of a command that reads the demand of VMs from a file or from Prometheus.

@@ -194,7 +194,7 @@ func writeDailyValues(t *testing.T, days int) string {
 
 func TestAYearOfDataIsAccepted(t *testing.T) {
 	file := writeDailyValues(t, 366)
-	checkContainsAll(t, importUsage(t, file), "[db1=0.25 web1=0.50]", "older than 90 days")
+	checkContainsAll(t, importUsage(t, file), "[db1=0.25 web1=0.50]", "older than 365 days")
 	checkContainsAll(t, runWithNotes(t, "backtest", file), "367 samples")
 	checkContainsAll(t, runWithNotes(t, "simulate", file, "--policy", "none"), "2 VMs, 2 hosts")
 	checkContainsAll(t, runWithNotes(t, "simulate", writeDailyValues(t, 401)), "400 days")

@@ -25,6 +25,12 @@ func TestOnlyLastingGrowthIsATrend(t *testing.T) {
 		"three hosts without their past": {35, func(day int) float64 { return 100 * float64(1+min(3, day/8)) }, 0},
 		"the end of holidays":            {21, func(day int) float64 { return (100 + weekend(day)) * (0.6 + 0.4*float64(day/11)) }, 0},
 		"growth that began late":         {56, func(day int) float64 { return 100 + float64(max(0, day-29)) }, 1},
+		"slow growth for a year":         {364, func(day int) float64 { return 100 + 0.05*float64(day) + weekend(day) }, 0.053},
+		"one jump in a year":             {364, func(day int) float64 { return 100 + 50*float64(day/200) + weekend(day) }, 0},
+		"two jumps in a year":            {364, func(day int) float64 { return 100 + 50*float64(day/125) + weekend(day) }, 0},
+		"growth after a flat year":       {364, func(day int) float64 { return 100 + float64(max(0, day-320)) }, 0.8},
+		"growth that ended months ago":   {364, func(day int) float64 { return 100 + float64(min(day, 240)) + weekend(day) }, 0},
+		"three rising weeks":             {21, func(day int) float64 { return 100 + 2*float64(day) + weekend(day) }, 0},
 		"too short":                      {6, func(day int) float64 { return 100 + float64(day) }, 0},
 		"gaps":                           {30, func(day int) float64 { return []float64{math.NaN(), 100 + float64(day)}[min(1, day%9)] }, 1},
 	} {
@@ -33,9 +39,9 @@ func TestOnlyLastingGrowthIsATrend(t *testing.T) {
 			daily[day] = c.level(day)
 		}
 		trend := FitTrend(daily)
-		span := trend.FindSpan(50, 2, 365)
+		span := trend.findSpan(10, 2, 365)
 		isOrdered := span.Earliest <= span.Expected && span.Expected <= span.Latest
-		if math.Abs(trend.PerDay-c.perDay) > 0.1*c.perDay || span.Expected != math.Ceil(50/trend.PerDay) || !isOrdered {
+		if math.Abs(trend.PerDay-c.perDay) > 0.1*c.perDay || span.Expected != math.Ceil(10/trend.PerDay) || !isOrdered {
 			t.Errorf("%s: %+v, %+v", name, trend, span)
 		}
 	}
@@ -80,7 +86,7 @@ func TestJumpInNoisyDemandIsNoGrowth(t *testing.T) {
 				}
 				daily[day] = level * (1 - 0.4*float64(day%7/5))
 			}
-			if math.Abs(FitTrend(daily).PerDay-perDay) > perDay/2 {
+			if math.Abs(FitDays(daily).PerDay-perDay) > perDay/2 {
 				wrong++
 			}
 		}

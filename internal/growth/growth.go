@@ -1,5 +1,5 @@
-// Package growth finds the lasting growth of a level, such as used space. Begin at Fit. It is pure, and must import
-// no other package of the agent.
+// Package growth finds the lasting growth of a level, such as used space. Begin at FitTrend for demand, and at Fit
+// for storage. It is pure, and must import no package of the agent.
 package growth
 
 import (

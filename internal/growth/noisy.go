@@ -216,11 +216,12 @@ func (r regression) fitSlope(level float64) Trend {
 	slope := floats.Dot(days, r.residuals) / squares
 	r = r.withTerm(r.days)
 	variance := floats.Dot(r.residuals, r.residuals) / r.countFreeDays()
-	if !(slope > slopeErrors*math.Sqrt((variance+unseenNoise*unseenNoise)/squares)) {
+	errors := slope / math.Sqrt((variance+unseenNoise*unseenNoise)/squares)
+	if !(errors > slopeErrors) {
 		return Trend{}
 	}
 	noise := variance / (1 - carriedShare*carriedShare) * level * level
 	sinceMiddle := r.days[len(r.days)-1] - week/2 - stat.Mean(r.days, nil)
 	middle := level / (1 + slope*sinceMiddle) // the slope is a share of this level
-	return Trend{PerDay: slope * middle, rate: variance / squares * middle * middle, noise: noise, walk: lastingShare * noise}
+	return Trend{PerDay: slope * middle, rate: variance / squares * middle * middle, noise: noise, walk: lastingShare * noise, errors: errors}
 }

@@ -10,9 +10,10 @@ import (
 const (
 	// TrendDays is how many daily values tell growth from a weekly cycle: each weekday twice.
 	TrendDays = 2 * week
-	// WindowDays is how many of the latest days a Trend uses.
-	WindowDays = 8 * week
-	// A trend is followed for horizonFactor times as long as it was observed.
+	// windowDays is how many of the latest days FitDays uses.
+	windowDays = 8 * week
+	// A trend is followed for horizonFactor times as long as it was observed, and at most for yearDays.
+	yearDays      = 365
 	horizonFactor = 4
 	// A trend is clear if neither chance nor events explain it, it has added leastGrowth of the level, and it still goes on.
 	leastGrowth = 0.02
@@ -23,6 +24,12 @@ const (
 	maxEvents = 5
 	// rangeErrors standard errors on each side make a range of 95 %.
 	rangeErrors = 1.96
+	// limitError is the standard error of a limit, as a share of it. It depends on where new VMs will start.
+	limitError = 0.025
+	// Noisy demand needs leastNoisyDays for a date. Two or three rising weeks are common without growth.
+	leastNoisyDays = 24
+	// Recent growth replaces that of the year if it is speedUp times as fast.
+	speedUp = 2
 )
 
 // Trend is the growth of a series with events, noise or a weekly cycle, such as demand. Its model is a random walk with
@@ -32,15 +39,47 @@ type Trend struct {
 	Days int
 	// PerDay is 0 unless the growth is clear.
 	PerDay float64
+	// Level is where a growing series stands today, without its noise.
+	Level float64
+	// IsConstant tells a series that clearly does not grow from one whose growth is unclear.
+	IsConstant bool
 	// These are variances: of PerDay, of the lasting change in one day, and of the rest of a day's value.
 	rate, walk, noise float64
-	isStepped         bool
+	// errors is how many standard errors the slope of a noisy series has.
+	errors float64
+	isStepped bool
 }
 
 // FitTrend returns the trend of a series with one value for each day, the latest last; NaN: it is not known.
-// Less than a week has no trend.
+// It uses up to a year. Before LongDays, only unmistakable growth counts.
 func FitTrend(daily []float64) Trend {
-	daily = daily[max(0, len(daily)-WindowDays):]
+	weeks := listWeeks(daily)
+	recent := FitDays(daily)
+	days := len(dropUnknown(daily[max(0, len(daily)-yearDays):]))
+
+	if len(dropUnknown(weeks)) < leastWeeks {
+		if recent.PerDay > 0 && !recent.isUnmistakable() {
+			recent = Trend{}
+		}
+		recent.Days = days
+		return recent
+	}
+
+	t := fitWeeks(weeks, clearConcordance)
+	t.IsConstant = t.PerDay == 0 && recent.IsConstant
+	if !recent.isStepped {
+		recent = fitWeeks(weeks[:leastWeeks], strongConcordance)
+	}
+	if recent.PerDay > speedUp*t.PerDay {
+		t = recent
+	}
+	t.Days = days
+	return t
+}
+
+// FitDays is FitTrend for the last eight weeks alone. Less than a week has no trend.
+func FitDays(daily []float64) Trend {
+	daily = daily[max(0, len(daily)-windowDays):]
 	known := dropUnknown(daily)
 	none := Trend{Days: len(known)}
 	if len(known) < week {
@@ -48,6 +87,7 @@ func FitTrend(daily []float64) Trend {
 	}
 	level := FindRecentLevel(known, 3)
 	if level <= 0 || slices.Max(known)-slices.Min(known) <= leastGrowth*level {
+		none.IsConstant = true
 		return none
 	}
 	var t Trend
@@ -57,10 +97,16 @@ func FitTrend(daily []float64) Trend {
 		t = fitNoisy(daily)
 	}
 	t.Days = len(known)
+	t.Level = FindRecentLevel(known, week) + t.PerDay*week/2
 	if !(t.PerDay*float64(t.Days) > leastGrowth*level) {
 		return none
 	}
 	return t
+}
+
+// isUnmistakable asks more of a noisy series the shorter it is.
+func (t Trend) isUnmistakable() bool {
+	return t.isStepped || t.Days >= leastNoisyDays && t.errors > slopeErrors*math.Sqrt(windowDays/float64(t.Days))
 }
 
 func isStepped(changes []float64) bool {
@@ -72,7 +118,7 @@ func isStepped(changes []float64) bool {
 }
 
 // HorizonDays returns how far ahead the history supports the trend.
-func (t Trend) HorizonDays() int { return horizonFactor * max(week, t.Days) }
+func (t Trend) HorizonDays() int { return min(yearDays, horizonFactor*max(week, t.Days)) }
 
 // PredictRise returns the growth in some days, with its range.
 func (t Trend) PredictRise(days float64) (low, expected, high float64) {
@@ -84,8 +130,16 @@ func (t Trend) PredictRise(days float64) (low, expected, high float64) {
 // Span is a number of days with its range. Each is +Inf if it lies beyond the horizon.
 type Span struct{ Earliest, Expected, Latest float64 }
 
-// FindSpan returns when the series will have risen by an amount, of which tolerance is the standard error.
-func (t Trend) FindSpan(rise, tolerance float64, horizonDays int) Span {
+// FindLimit returns when the series reaches a limit from a level. Exceeding it may take until the week's busiest day,
+// or its next new VM.
+func (t Trend) FindLimit(level, limit float64) Span {
+	span := t.findSpan(limit-level, limitError*limit, yearDays)
+	span.Latest += week
+	return span
+}
+
+// findSpan returns when the series will have risen by an amount, of which tolerance is the standard error.
+func (t Trend) findSpan(rise, tolerance float64, horizonDays int) Span {
 	findFirst := func(errors float64) float64 {
 		for day := 0.0; t.PerDay > 0 && day <= float64(horizonDays); day++ {
 			variance := t.rate*day*day + t.walk*day
