@@ -41,6 +41,7 @@ import (
 	"headroom/agent/internal/sharedstorage"
 	"headroom/agent/internal/storagespace"
 	"headroom/agent/internal/support/journalmap"
+	"headroom/agent/internal/support/levels"
 	"headroom/agent/internal/thishost/admission"
 	"headroom/agent/internal/thishost/copygrowth"
 	"headroom/agent/internal/thishost/view"
@@ -409,6 +410,7 @@ func (a *Agent) driverOptions() driver.Agent {
 		NoteMigratedHere:    a.noteMigratedHere,
 		NoteOthersMigration: a.noteOthersMigration, SendKnowledge: a.sendKnowledge, LacksHistory: a.lacksHistory,
 		ImportHistory: importer.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
+		NoteYear:      func(year levels.Year) { a.historyQueries.NoteYear(year) },
 	}
 }
 

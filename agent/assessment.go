@@ -86,6 +86,7 @@ func (s *assessment) openAgents(ctx context.Context, setDriver func(*Options)) e
 		a.surveyor.Serve()
 		a.advisor.Serve()
 		a.historyQueries.Serve()
+		a.historyQueries.NoteYear(s.recorded.Year)
 		added := recordedAgent{a, h}
 		added.publishView(ctx)
 		s.agents = append(s.agents, added)
@@ -102,14 +103,14 @@ func (a recordedAgent) publishView(ctx context.Context) {
 
 // qualifyRunway marks the history as imported. It withdraws the dates of CPU and memory if their growth is in doubt.
 func (s *assessment) qualifyRunway(r *api.Runway) {
-	r.ImportedDays = r.HistoryDays
+	r.ImportedDays = r.HistoryDays - r.PlatformDays
 	isInDoubt := slices.ContainsFunc(s.recorded.Unknowns, func(u agentless.Unknown) bool { return u.Subject == agentless.SubjectGrowth })
 	if !isInDoubt || r.State != api.RunwayEnds {
 		return
 	}
 	pools := slices.DeleteFunc(r.Trends, func(t api.RunwayTrend) bool { return t.Resource != api.ResourceStorage })
 	*r = api.Runway{State: api.RunwayUnknown, HistoryDays: r.HistoryDays, ImportedDays: r.HistoryDays, HorizonDays: r.HorizonDays, Trends: pools,
-		RepairMigrations: r.RepairMigrations, Reason: "new guests have probably replaced others, whose history is missing"}
+		Margin: r.Margin, RepairMigrations: r.RepairMigrations, Reason: "new guests have probably replaced others, whose history is missing"}
 	if len(pools) > 0 && pools[0].State == api.RunwayEnds {
 		r.State = api.RunwayEnds
 	}
@@ -120,6 +121,9 @@ func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.Cl
 	back = min(back, max(time.Hour, now.Sub(s.recorded.DetailedSince)))
 	out := api.ClusterReport{At: now, From: now.Add(-back), Name: s.recorded.Name}
 	out.Assessment = s.agents[0].historyQueries.Assess(ctx, api.Period{From: out.From, To: now})
+	if out.Assessment.PlanBenefit != nil { // the statistics have neither CPU wait, nor where each guest ran
+		out.Assessment.PlanBenefit = &api.Benefit{}
+	}
 	for _, h := range s.recorded.Hosts {
 		part := api.HostReport{Name: h.Name}
 		if h.Failure != nil {
@@ -133,7 +137,7 @@ func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.Cl
 }
 
 func (s *assessment) listFindings(ctx context.Context) agentless.Findings {
-	out := agentless.Findings{Platform: s.recorded.Platform, Immobile: []agentless.ImmobileGuest{}}
+	out := agentless.Findings{Platform: s.recorded.Platform, Immobile: []agentless.ImmobileGuest{}, FullStorages: s.recorded.FullStorages}
 	out.Unknowns = append([]agentless.Unknown{}, s.recorded.Unknowns...)
 	for _, h := range s.recorded.Hosts {
 		out.Hosts = append(out.Hosts, h.Name)

@@ -28,10 +28,14 @@ type Assessment struct {
 	// SlowStorages are the shared storages to which VMs lost a noticeable share of their time.
 	SlowStorages []SlowStorage `json:"slow_storages,omitempty"`
 	// SizedVMs counts the running VMs that have enough history to judge their size.
-	SizedVMs   int           `json:"sized_vms"`
-	RunningVMs int           `json:"running_vms"`
-	Oversized  []OversizedVM `json:"oversized"`
-	Growing    []GrowingVM   `json:"growing"`
+	SizedVMs   int            `json:"sized_vms"`
+	RunningVMs int            `json:"running_vms"`
+	Oversized  []OversizedVM  `json:"oversized"`
+	Growing    []GrowingVM    `json:"growing"`
+	Undersized []UndersizedVM `json:"undersized,omitempty"`
+	Idle       []IdleVM       `json:"idle,omitempty"`
+	// UnjudgedMemory has those of the SizedVMs that may have too much or too little memory.
+	UnjudgedMemory []UnjudgedVM `json:"unjudged_memory,omitempty"`
 	// Containers has the containers, which Waited, Slowed and Growing leave out.
 	Containers *GuestFindings `json:"containers,omitempty"`
 	// Trend is null with less than a week of history, or if a host is missing.
@@ -124,6 +128,12 @@ type HostBalance struct {
 	// PeakCPU is the highest mean demand of a step (5 minutes for up to 31 days) in the period.
 	PeakCPU       *float64 `json:"peak_cpu"`
 	PeakCPUBefore *float64 `json:"peak_cpu_before"`
+	// PeakCPUUse is the highest share of busy threads, as top and the platform show it. With SMT it is below the demand.
+	PeakCPUUse *float64 `json:"peak_cpu_use,omitempty"`
+	// MemoryUse is the share of all the host's memory that is in use now, also by the host itself.
+	MemoryUse *float64 `json:"memory_use,omitempty"`
+	// IsSimulated is true for a host of a demo or a test.
+	IsSimulated bool `json:"simulated,omitempty"`
 }
 
 // OversizedVM could do with half of its vCPUs or memory, or less. A suggestion that equals the size is no change.
@@ -137,6 +147,52 @@ type OversizedVM struct {
 	MemoryMiB      float64  `json:"memory_mib"`
 	PeakMiB        *float64 `json:"peak_memory_mib"`
 	SuggestedMiB   float64  `json:"suggested_memory_mib"`
+	IsProvisional  bool     `json:"provisional,omitempty"`
+}
+
+// SettledSizeDays of history include a month's end. Advice on a size from fewer is provisional.
+const SettledSizeDays = 30
+
+// SizedVM is a VM whose size was judged by some Days of history.
+type SizedVM struct {
+	VM            string  `json:"vm"`
+	Name          string  `json:"name"`
+	VCPUs         int     `json:"vcpus"`
+	MemoryMiB     float64 `json:"memory_mib"`
+	Days          float64 `json:"days"`
+	IsProvisional bool    `json:"provisional,omitempty"`
+}
+
+// UndersizedVM is limited by its own size. The share of a resource that suffices is absent.
+type UndersizedVM struct {
+	SizedVM
+	// SaturatedShare is the share of the time in which it used 90 % of its vCPUs.
+	SaturatedShare float64 `json:"saturated_share,omitempty"`
+	// MemoryShare is the mean share of its memory that it used, without caches.
+	MemoryShare float64 `json:"memory_share,omitempty"`
+}
+
+// IdleVM has used next to no CPU and network, on average.
+type IdleVM struct {
+	SizedVM
+	Cores      float64 `json:"cpu_cores"`
+	NetworkBps float64 `json:"network_bytes_per_s"`
+}
+
+// UnjudgedReason says why the memory size of a VM is not judged.
+type UnjudgedReason string
+
+// The values of UnjudgedReason.
+const (
+	UnjudgedUnreported UnjudgedReason = "unreported" // no balloon driver has reported its use for a week
+	UnjudgedPageCache  UnjudgedReason = "page-cache" // its use is high, and includes the page cache
+)
+
+// UnjudgedVM is a VM whose need for memory is unknown.
+type UnjudgedVM struct {
+	VM     string         `json:"vm"`
+	Name   string         `json:"name"`
+	Reason UnjudgedReason `json:"reason"` // unreported or page-cache
 }
 
 // GrowingVM is a VM whose guest will use all its memory if the trend continues.

@@ -48,6 +48,8 @@ type Domain struct {
 	Incoming bool
 	// IsPrelaunch means that the guest has never run in this process, as during the backup of a shut-off VM.
 	IsPrelaunch bool
+	// ReportsCacheAsUsed means that the history of its memory use includes the page cache, and is only an upper bound.
+	ReportsCacheAsUsed bool
 	// Container is nil unless the guest is a container that runs. VCPUs and MaxMemoryMiB are then its limits; 0: none.
 	Container *Container
 	// PID is that of the QEMU process; 0 if it is not known.

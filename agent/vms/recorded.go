@@ -23,14 +23,14 @@ func (m *Monitor) setRecordedDomains(recorded *recording.Host, domains []platfor
 		v := newUnmeasuredVM(dom)
 		v.ResidentMiB = cmp.Or(guest.ResidentMiB, math.NaN())
 		v.Far, _ = far.readWeek(&v.VM, now) // a recording is in memory
-		v.holdDemand(guest.Cores.Week.At(now))
+		v.holdDemand(float64(guest.Cores.Week.At(now)))
 		if dom.IsContainer() {
 			m.setContainerSize(v)
 			v.updateContainerMemory(now)
 		}
 		m.vms[dom.ID] = v
 	}
-	m.hostUse = hostUse{own: recorded.OwnCores}
+	m.hostUse = hostUse{own: float64(recorded.OwnCores)}
 	m.hostUse.updateMemory(0, &m.host.Memory, m.residentMiB())
 }
 

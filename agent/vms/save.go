@@ -31,9 +31,12 @@ func (m *Monitor) saveSample(at time.Time, v *trackedVM) {
 	}
 	m.saveValue(at, v.Domain.ID, history.MajorFaults, v.Rates.MajorFaults)
 	m.saveValue(at, v.Domain.ID, history.Switches, v.Rates.Switches)
-	if v.GuestMemory != nil {
+	switch {
+	case v.GuestMemory != nil && v.Domain.ReportsCacheAsUsed:
+		m.saveValue(at, v.Domain.ID, history.Memory, v.GuestMemory.AvailableMiB-v.GuestMemory.UnusedMiB)
+	case v.GuestMemory != nil:
 		m.saveValue(at, v.Domain.ID, history.Memory, v.GuestMemory.UsedMiB)
-	} else if v.Domain.IsContainer() {
+	case v.Domain.IsContainer():
 		m.saveValue(at, v.Domain.ID, history.Memory, v.ResidentMiB)
 	}
 }

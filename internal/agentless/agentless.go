@@ -50,6 +50,15 @@ type Findings struct {
 	Unknowns   []Unknown       `json:"unknowns"`
 	// Hosts includes those that could not be read.
 	Hosts []string `json:"hosts"`
+	// FullStorages are nearly full, and hold no disks of guests. The capacity has the others.
+	FullStorages []FullStorage `json:"full_storages,omitempty"`
+}
+
+// FullStorage has no Host if it is shared.
+type FullStorage struct {
+	Name      string  `json:"name"`
+	Host      string  `json:"host,omitempty"`
+	UsedShare float64 `json:"used_share"`
 }
 
 // ImmobileGuest is a running guest that cannot migrate as it is configured.

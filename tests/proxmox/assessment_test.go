@@ -18,7 +18,10 @@ import (
 	"headroom/tests/proxmox/judge"
 )
 
-const month = 30 * 24 * time.Hour
+const (
+	day   = 24 * time.Hour
+	month = 30 * day
+)
 
 // TestAssessmentAgreesWithAgents compares a few clusters. `make bench-assess` compares many.
 func TestAssessmentAgreesWithAgents(t *testing.T) {
@@ -57,7 +60,7 @@ func TestAssessmentGivesAllAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			a, pools := r.Report.Assessment, r.Capacity.Storage
-			if len(a.Missing)+len(a.Plan.Missing) > 0 || len(a.Plan.Steps) == 0 || a.PlanBenefit == nil || a.PlanBenefit.SavedCS <= 0 {
+			if len(a.Missing)+len(a.Plan.Missing) > 0 || len(a.Plan.Steps) == 0 || a.PlanBenefit == nil || a.PlanBenefit.SavedCS != 0 {
 				t.Errorf("version %d: plan %+v, benefit %+v", version, a.Plan, a.PlanBenefit)
 			}
 			fewerCPUs := slices.DeleteFunc(a.Oversized, func(vm api.OversizedVM) bool { return vm.SuggestedVCPUs == vm.VCPUs })
@@ -91,6 +94,7 @@ func TestReplacedGuestsAreNoReasonToBuy(t *testing.T) {
 	for isReplacement, want := range map[bool]api.RunwayState{false: api.RunwayEnds, true: api.RunwayUnknown} {
 		synctest.Test(t, func(t *testing.T) {
 			c := Standalone{Nodes: 3, Guests: 30, Version: 8}.buildCluster()
+			c.rrdAge = month + 5*day
 			for i, g := range c.listAll() {
 				g.memoryMiB, g.usedMiB, g.meanCPU = 8192, 4096, calmCPU
 				g.createdAt, g.hasPredecessor = time.Now().AddDate(0, 0, -1-3*i), isReplacement
@@ -106,7 +110,7 @@ func TestReplacedGuestsAreNoReasonToBuy(t *testing.T) {
 // newPlainPair has N+1, with vm100 on pve1 and vm101 on pve2.
 func newPlainPair() *Cluster {
 	c := Standalone{Nodes: 2, Guests: 2, Version: 9}.buildCluster()
-	c.rrdAge, c.storageGrowth = 3*time.Hour, 0
+	c.rrdAge, c.storageGrowth = 8*24*time.Hour, 0
 	c.hasQDevice = true
 	for i, g := range c.listAll() {
 		delete(g.config, immobileSettings[i][0])
@@ -207,7 +211,7 @@ func TestAssessmentSendsFewGETRequestsAtATime(t *testing.T) {
 		var pending atomic.Int32
 		assessWith(t, c, func(r *http.Request) error {
 			defer pending.Add(-1)
-			if count := pending.Add(1); count > 6 || r.Method != http.MethodGet {
+			if count := pending.Add(1); count > 3 || r.Method != http.MethodGet {
 				t.Errorf("%s %s is one of %d requests", r.Method, r.URL, count)
 			}
 			if strings.HasSuffix(r.URL.Path, "/rrddata") {

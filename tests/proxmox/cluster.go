@@ -92,8 +92,10 @@ type state struct {
 	// hasCoarseMonth is true of pve-cluster 9.0.3 to 9.0.6.
 	hasCoarseMonth bool
 	// rrdAge limits the rows of the RRD; 0: nothing does.
-	rrdAge     time.Duration
-	hasQDevice bool
+	rrdAge time.Duration
+	// monthlyGrowth is the share by which the CPU load has risen in each month.
+	monthlyGrowth float64
+	hasQDevice    bool
 	// onArrival is called just before a guest's node changes, unless it is nil.
 	onArrival  func(g *guest, to string)
 	backupJobs []backupJob

@@ -51,6 +51,15 @@ type guest struct {
 	createdAt           time.Time
 	// hasPredecessor means that an equal guest ran on its node until then.
 	hasPredecessor bool
+	// reusesID means that the RRD has the rows of a deleted guest before createdAt.
+	reusesID bool
+	// It ran on formerNode until movedAt.
+	formerNode string
+	movedAt    time.Time
+	// A VM's usedMiB are resident. KSM saves mergedMiB of them, and its balloon driver calls freedMiB of them free.
+	mergedMiB, freedMiB int
+	// cacheMiBPerDay is how fast its page cache has been filling.
+	cacheMiBPerDay int
 }
 
 // machines run the guests.

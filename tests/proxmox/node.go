@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"slices"
+	"time"
 
 	"headroom/tests/proxmox/judge"
 )
@@ -16,6 +17,8 @@ type hardware struct {
 	isAMD, lacksBridge     bool
 	// isUnreachable means that it is a member of the cluster, but its pveproxy is down.
 	isUnreachable bool
+	// joinedAt is when its own RRD files begin, and its rows in those of the others.
+	joinedAt time.Time
 }
 
 // listPermissions follows get_effective_permissions (pve-access-control, PVE/RPCEnvironment.pm).
@@ -39,16 +42,18 @@ func (c *Cluster) listRunningOn(node string) []*guest {
 // getNodeStatus follows read_cpuinfo and read_meminfo (pve-common, PVE/ProcFSTools.pm). The cache of ZFS counts as used.
 func (c *Cluster) getNodeStatus(r *request) (any, error) {
 	h := c.hardware[r.PathValue("node")]
-	usedMiB := judge.OwnMiB + h.zfsCacheMiB
+	usedMiB, mergedMiB := judge.OwnMiB+h.zfsCacheMiB, 0
 	for _, g := range c.listRunningOn(r.PathValue("node")) {
-		usedMiB += g.usedMiB
+		usedMiB += g.usedMiB - g.mergedMiB
+		mergedMiB += g.mergedMiB
 	}
 	cpu := object{"model": "Intel(R) Xeon(R) Gold 6326 CPU @ 2.90GHz", "flags": "fpu nx pni ssse3 aes avx avx2 vmx", "mhz": "2900.000",
 		"sockets": 1, "cores": h.cores, "cpus": h.threads}
 	if h.isAMD {
 		cpu["model"] = "AMD EPYC 7313 16-Core Processor"
 	}
-	return object{"cpuinfo": cpu, "ksm": object{"shared": 0}, "memory": object{"total": h.memoryMiB << 20, "used": min(h.memoryMiB, usedMiB) << 20}}, nil
+	return object{"cpuinfo": cpu, "ksm": object{"shared": mergedMiB << 20},
+		"memory": object{"total": h.memoryMiB << 20, "used": min(h.memoryMiB, usedMiB) << 20}}, nil
 }
 
 // listBridges follows index (pve-manager, PVE/API2/Network.pm), which hides them without SDN.Audit.
@@ -69,7 +74,8 @@ func (c *Cluster) addMemoryUse(described object, g *guest) object {
 	case c.version < 9:
 		described["mem"] = g.usedMiB << 20 * 9 / 10
 	default:
-		described["mem"], described["memhost"] = g.usedMiB<<20, g.usedMiB<<20
+		described["memhost"] = (g.usedMiB - g.mergedMiB) << 20
+		described["mem"] = described["memhost"] // only the full list asks the balloon driver
 	}
 	return described
 }

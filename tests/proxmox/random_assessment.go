@@ -40,7 +40,7 @@ func CompareAssessment(t *testing.T, seed uint64) (out Comparison) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.change(func() { s.rights = auditorRights })
+		s.change(func() { s.rights, s.rrdAge = auditorRights, 8*24*time.Hour }) // a shorter history makes each verdict uncertain
 		assessed, err := s.assessWithoutAgents(s.ctx, 0)
 		if err != nil || len(assessed.Capacity.Hosts) != len(j.Nodes) || len(installed.Hosts) != len(j.Nodes) {
 			t.Fatalf("%v; missing: %v and %v", err, assessed.Capacity.Silent, installed.Silent)

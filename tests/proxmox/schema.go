@@ -37,6 +37,8 @@ var knownParameters = map[string][]string{
 	"GET /cluster/backup/{id}/included_volumes":   {},
 	"GET /cluster/ha/status/manager_status":       {},
 	"GET /nodes/{node}/replication":               {"guest"},
+	"GET /nodes/{node}/rrddata":                   {"timeframe", "cf"},
+	"GET /cluster/tasks":                          {},
 	"GET /nodes/{node}/lxc/{vmid}/rrddata":        {"timeframe", "cf"},
 	"GET /nodes/{node}/lxc/{vmid}/snapshot":       {},
 	"GET /cluster/config/nodes":                   {},

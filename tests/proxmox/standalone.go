@@ -30,7 +30,11 @@ type Standalone struct {
 
 // Serve answers on a free port of 127.0.0.1, and writes the files token and pve-root-ca.pem to a directory.
 func (s Standalone) Serve(dir string) (*httptest.Server, error) {
-	server := startTLS(s.buildCluster().newHandler("pve1"))
+	return serveWithFiles(s.buildCluster().newHandler("pve1"), dir)
+}
+
+func serveWithFiles(handler http.Handler, dir string) (*httptest.Server, error) {
+	server := startTLS(handler)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	if err := errors.Join(writeFile(filepath.Join(dir, "token"), token+"\n"), writeFile(filepath.Join(dir, "pve-root-ca.pem"), string(ca))); err != nil {
 		server.Close()

@@ -16,6 +16,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/safety/accepted"
+	"headroom/agent/internal/support/levels"
 	"headroom/agent/migration"
 	"headroom/agent/peers"
 	"headroom/agent/platform"
@@ -150,6 +151,8 @@ type Agent struct {
 	// of api.ImportStep to it. Both read or write the disk.
 	LacksHistory  func(vm string) bool
 	ImportHistory func(vm string, recorded map[history.Signal][]history.Point) error
+	// NoteYear takes what a manager has recorded of all hosts, for the runway. It may be nil.
+	NoteYear func(levels.Year)
 }
 
 // OthersMigration is a move from this host that headroom has not ordered.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/host"
+	"headroom/agent/internal/support/levels"
 	"headroom/agent/platform"
 	"headroom/internal/agentless"
 )
@@ -19,9 +20,11 @@ type Cluster struct {
 	// DetailedSince is from when the statistics show the course of a day.
 	DetailedSince time.Time
 	Unknowns      []agentless.Unknown
+	FullStorages  []agentless.FullStorage
+	Year          levels.Year
 }
 
-// Host is an agent's HostReader, Store and Journal. Call SumGuests once it is filled.
+// Host is an agent's HostReader, Store and Journal. Call SetHistory once it is filled.
 type Host struct {
 	discarded
 	Name string
@@ -29,45 +32,55 @@ type Host struct {
 	Failure error
 	Present host.Status
 	// OwnCores is what the host uses beside its guests.
-	OwnCores float64
+	OwnCores Cores
 	// Up to UnclearMiB of the memory that counts as the host's own may be the guests', or a cache.
 	UnclearMiB float64
 	Guests     map[string]*Guest // by Domain.ID
 	Pools      []Pool
 
-	demand, busy Tiers
-	allocated    Series
+	demand           Tiers[Cores]
+	busy, guestsBusy Tiers[Threads]
+	allocated        Series[float64]
 }
 
 // Guest has the statistics of a running guest.
 type Guest struct {
 	ResidentMiB float64
-	Cores       Tiers
-	// UsedMiB is as the guest sees it.
-	AllocatedMiB, UsedMiB Series
-	// PeakCores and PeakMiB only decide on its size.
-	PeakCores, PeakMiB Series
+	Busy        Tiers[Threads]
+	Cores       Tiers[Cores]
+	// UsedMiB includes the page cache of a VM.
+	AllocatedMiB, UsedMiB Series[float64]
+	// These only decide on its size. Received and Sent are in bytes a second.
+	PeakBusy                Series[Threads]
+	PeakMiB, Received, Sent Series[float64]
 }
 
 // Pool is a storage pool with its earlier figures, in bytes.
 type Pool struct {
 	Present        platform.StoragePool
-	Used, Capacity Series
+	Used, Capacity Series[float64]
 }
 
 // Status returns the host as it was read.
 func (h *Host) Status() (host.Status, error) { return h.Present, nil }
 
-// SumGuests gives the host the history that it would have if its present guests had always run on it.
-func (h *Host) SumGuests(now time.Time) {
-	h.allocated = NewSeries(now, 0)
-	h.demand = Tiers{Month: NewSeries(now, 0), Week: NewSeries(now, 0)}
-	h.busy = Tiers{Month: NewSeries(now, h.OwnCores), Week: NewSeries(now, h.OwnCores)}
+// SetHistory gives the host its own recorded CPU load. A manager records no allocation, so that is of its present guests.
+func (h *Host) SetHistory(now time.Time, cpu CPU) {
+	if cpu.Busy.Week.FindAge(now) > 0 {
+		h.busy = cpu.Busy
+		h.guestsBusy = subtractOwn(cpu.Busy, Threads(h.OwnCores)) // reports add the difference to the demand again
+		h.demand = subtractOwn(cpu.ConvertThreads(cpu.Busy), h.OwnCores)
+	}
+
+	h.allocated = NewSeries(now, 0.0)
 	for _, g := range h.Guests {
 		h.allocated.addKnown(g.AllocatedMiB)
-		h.demand.addKnown(g.Cores)
-		h.busy.addKnown(g.Cores)
 	}
+}
+
+// HoldAllocation takes the present allocation for that of the whole month, for guests that have replaced others.
+func (h *Host) HoldAllocation(now time.Time) {
+	h.allocated.Set(now.Add(-h.busy.Month.FindAge(now)), now, h.allocated.At(now))
 }
 
 // ReplayPools yields readings of the pools, and the present one last.

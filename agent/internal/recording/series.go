@@ -17,7 +17,7 @@ const (
 )
 
 // Series has a value for each half hour; NaN: unknown. The zero value has none.
-type Series struct {
+type Series[Unit ~float64] struct {
 	first  int64
 	values []float32
 }
@@ -25,12 +25,12 @@ type Series struct {
 func stepOf(at time.Time) int64 { return at.Unix() / int64(step/time.Second) }
 
 // NewSeries returns a constant series. It extends an hour beyond now, for the time that an assessment takes.
-func NewSeries(now time.Time, value float64) Series {
-	return Series{first: stepOf(now.Add(-Length)), values: slices.Repeat([]float32{float32(value)}, int((Length+time.Hour)/step)+1)}
+func NewSeries[Unit ~float64](now time.Time, value Unit) Series[Unit] {
+	return Series[Unit]{first: stepOf(now.Add(-Length)), values: slices.Repeat([]float32{float32(value)}, int((Length+time.Hour)/step)+1)}
 }
 
 // Set sets the steps that overlap a period.
-func (s Series) Set(from, to time.Time, value float64) {
+func (s Series[Unit]) Set(from, to time.Time, value Unit) {
 	last := min(stepOf(to.Add(-time.Second))-s.first, int64(len(s.values))-1)
 	for i := max(0, stepOf(from)-s.first); i <= last; i++ {
 		s.values[i] = float32(value)
@@ -38,10 +38,10 @@ func (s Series) Set(from, to time.Time, value float64) {
 }
 
 // At returns the value at a time.
-func (s Series) At(at time.Time) float64 { return s.atStep(stepOf(at)) }
+func (s Series[Unit]) At(at time.Time) Unit { return Unit(s.atStep(stepOf(at))) }
 
 // Average returns the mean of a period before a time. Unknown steps count as 0.
-func (s Series) Average(until time.Time, period time.Duration) (mean float64) {
+func (s Series[Unit]) Average(until time.Time, period time.Duration) (mean float64) {
 	for n := stepOf(until.Add(-period)); n < stepOf(until); n++ {
 		if value := s.atStep(n); value > 0 {
 			mean += value / float64(period/step)
@@ -50,8 +50,17 @@ func (s Series) Average(until time.Time, period time.Duration) (mean float64) {
 	return mean
 }
 
+// FindAge returns how long ago the first known step began; 0: there is none.
+func (s Series[Unit]) FindAge(now time.Time) time.Duration {
+	first := slices.IndexFunc(s.values, func(value float32) bool { return value >= 0 })
+	if first < 0 {
+		return 0
+	}
+	return time.Duration(stepOf(now)-s.first-int64(first)) * step
+}
+
 // HasValueSince reports whether any step from a time on is known.
-func (s Series) HasValueSince(from time.Time) bool {
+func (s Series[Unit]) HasValueSince(from time.Time) bool {
 	for n := stepOf(from); n < s.first+int64(len(s.values)); n++ {
 		if !math.IsNaN(s.atStep(n)) {
 			return true
@@ -60,14 +69,14 @@ func (s Series) HasValueSince(from time.Time) bool {
 	return false
 }
 
-func (s Series) atStep(n int64) float64 {
+func (s Series[Unit]) atStep(n int64) float64 {
 	if n < s.first || n-s.first >= int64(len(s.values)) {
 		return math.NaN()
 	}
 	return float64(s.values[n-s.first])
 }
 
-func (s Series) addKnown(other Series) {
+func (s Series[Unit]) addKnown(other Series[Unit]) {
 	for i := range s.values {
 		if value := other.atStep(s.first + int64(i)); value > 0 {
 			s.values[i] += float32(value)
@@ -77,16 +86,11 @@ func (s Series) addKnown(other Series) {
 
 // Tiers are two resolutions of one signal, which may be the same. A period is read from only one of them, because the
 // higher peaks of the finer one would look like growth.
-type Tiers struct{ Month, Week Series }
+type Tiers[Unit ~float64] struct{ Month, Week Series[Unit] }
 
-func (t Tiers) chooseSeries(from time.Time) Series {
+func (t Tiers[Unit]) chooseSeries(from time.Time) Series[float64] {
 	if time.Since(from) > WeekLength {
-		return t.Month
+		return Series[float64](t.Month)
 	}
-	return t.Week
-}
-
-func (t Tiers) addKnown(other Tiers) {
-	t.Month.addKnown(other.Month)
-	t.Week.addKnown(other.Week)
+	return Series[float64](t.Week)
 }

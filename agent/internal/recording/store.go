@@ -50,10 +50,12 @@ func (h *Host) appendPoints(points []history.Point, k history.Key, from, to time
 	return points
 }
 
-func (h *Host) findSeries(k history.Key, from time.Time) (means, peaks Series) {
+func (h *Host) findSeries(k history.Key, from time.Time) (means, peaks Series[float64]) {
 	switch g := h.Guests[k.VM]; {
 	case k.VM == history.HostKey && k.Signal == history.CPUDemand:
 		means = h.demand.chooseSeries(from)
+	case k.VM == history.HostKey && k.Signal == history.CPUUsed:
+		means = h.guestsBusy.chooseSeries(from)
 	case k.VM == history.MachineKey && k.Signal == history.CPUUsed:
 		means = h.busy.chooseSeries(from)
 	case k.VM == history.MachineKey && k.Signal == history.Memory:
@@ -62,7 +64,11 @@ func (h *Host) findSeries(k history.Key, from time.Time) (means, peaks Series) {
 	case k.Signal == history.CPUDemand, k.Signal == history.CPUWait:
 		means = g.Cores.chooseSeries(from)
 	case k.Signal == history.CPUUsed:
-		means, peaks = g.Cores.chooseSeries(from), g.PeakCores
+		means, peaks = g.Busy.chooseSeries(from), Series[float64](g.PeakBusy)
+	case k.Signal == history.NetRx:
+		means = g.Received
+	case k.Signal == history.NetTx:
+		means = g.Sent
 	case k.Signal == history.Memory:
 		means, peaks = g.UsedMiB, g.PeakMiB
 	}

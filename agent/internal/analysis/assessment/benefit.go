@@ -56,6 +56,10 @@ type Host struct {
 	MemoryMiB    float64 `json:"memory_mib"`
 	Overcommit   float64 `json:"overcommit"`
 	AllocatedMiB float64 `json:"allocated_mib"`
+	// These are as in api.HostBalance.
+	PeakCPUUse  *float64 `json:"peak_cpu_use,omitempty"`
+	MemoryUse   *float64 `json:"memory_use,omitempty"`
+	IsSimulated bool     `json:"simulated,omitempty"`
 	// Load includes the host's own use. Seconds is how long the host has measured in each step.
 	Load           Load       `json:"load"`
 	Seconds        api.Values `json:"seconds"`
@@ -144,7 +148,8 @@ func CompareWithoutHeadroom(a *api.Assessment, g usage.Grid, hosts []Host, displ
 		if h.Cores <= 0 || h.MemoryMiB <= 0 { // its agent has just started
 			continue
 		}
-		balance := api.HostBalance{Host: h.Name, Memory: h.AllocatedMiB / h.MemoryMiB, PeakCPU: h.findPeakShare(h.Load)}
+		balance := api.HostBalance{Host: h.Name, Memory: h.AllocatedMiB / h.MemoryMiB, PeakCPU: h.findPeakShare(h.Load),
+			PeakCPUUse: h.PeakCPUUse, MemoryUse: h.MemoryUse, IsSimulated: h.IsSimulated}
 		if a.Benefit != nil {
 			without, allocated := h.moveHome(g, displaced)
 			balance.MemoryBefore = new(allocated / h.MemoryMiB)

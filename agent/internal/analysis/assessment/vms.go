@@ -7,13 +7,11 @@ package assessment
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/analysis/usage"
-	"headroom/agent/units"
 	"headroom/internal/growth"
 )
 
@@ -22,10 +20,6 @@ const (
 	minDays = 7
 	// minLoss is the share of its time from which a VM is listed as slowed: seven minutes a day.
 	minLoss = 0.005
-	// sizeMargin is added to the highest use of a VM for its suggested size.
-	sizeMargin = 1.3
-	gib        = 1024 // MiB
-	minMemory  = 2 * gib
 )
 
 // VM is the history of one VM on all hosts.
@@ -35,8 +29,10 @@ type VM struct {
 	totals      usage.Totals
 	// use has the most complete record of each metric: what all hosts measured, or what one has with its imports.
 	// Imports cannot be added up, since several hosts have copies of them.
-	use         usage.Use
-	earlier     usage.Use // only its peaks are meaningful
+	use     usage.Use
+	earlier usage.Use // only its peaks are meaningful
+	// longestS is the most CPU history that one host has, also before the period.
+	longestS    float64
 	dailyMemory api.Values
 	// trend is that of dailyMemory. AssessVMs sets it for a running guest.
 	trend growth.Trend
@@ -76,6 +72,7 @@ func (vm *VM) addAccount(host string, a *usage.Account) {
 	}
 	vm.totals.AddTotals(&a.Totals)
 	vm.earlier.AddUse(a.Earlier)
+	vm.longestS = max(vm.longestS, a.Earlier.CPU.Seconds)
 	withImports := a.Totals.Measured
 	withImports.AddUse(a.Totals.Imported)
 	vm.keepMoreComplete(withImports)
@@ -164,50 +161,4 @@ func listGrowing(guests []*VM, now time.Time) []api.GrowingVM {
 		}
 	}
 	return growing
-}
-
-func assessSizes(a *api.Assessment, vms []*VM) {
-	a.Oversized = []api.OversizedVM{}
-	for _, vm := range vms {
-		if !vm.IsRunning {
-			continue
-		}
-		a.RunningVMs++
-		if !hasEnoughHistory(vm.use.CPU) {
-			continue
-		}
-		a.SizedVMs++
-		if o := vm.suggestSize(); o.SuggestedVCPUs < o.VCPUs || o.SuggestedMiB < o.MemoryMiB {
-			a.Oversized = append(a.Oversized, o)
-		}
-	}
-	slices.SortStableFunc(a.Oversized, func(a, b api.OversizedVM) int {
-		return cmp.Or(cmp.Compare(b.MemoryMiB-b.SuggestedMiB, a.MemoryMiB-a.SuggestedMiB),
-			cmp.Compare(b.VCPUs-b.SuggestedVCPUs, a.VCPUs-a.SuggestedVCPUs))
-	})
-}
-
-// hasEnoughHistory allows for short gaps, so that a report of exactly minDays can judge.
-func hasEnoughHistory(s usage.Sum) bool { return s.Seconds >= 0.95*minDays*units.Day.Seconds() }
-
-func (vm *VM) suggestSize() api.OversizedVM {
-	size := vm.LatestSize()
-	o := api.OversizedVM{
-		VM: vm.ID, Name: vm.Name, Days: math.Round(vm.use.CPU.Seconds / units.Day.Seconds()),
-		VCPUs: size.VCPUs, PeakCores: max(vm.use.CPU.Peak, vm.earlier.CPU.Peak), SuggestedVCPUs: size.VCPUs,
-		MemoryMiB: size.MemoryMiB, SuggestedMiB: size.MemoryMiB,
-	}
-	// A VM that waited would have used more. One vCPU is too few for most guests.
-	vcpus := max(2, int(math.Ceil(sizeMargin*(o.PeakCores+vm.totals.Wait.Peak))))
-	if vcpus <= size.VCPUs/2 {
-		o.SuggestedVCPUs = vcpus
-	}
-	if hasEnoughHistory(vm.use.GuestMemory) {
-		o.PeakMiB = new(max(vm.use.GuestMemory.Peak, vm.earlier.GuestMemory.Peak))
-		expected := *o.PeakMiB + vm.trend.PerDay*float64(vm.trend.HorizonDays())
-		if memory := max(minMemory, gib*math.Ceil(sizeMargin*expected/gib)); memory <= size.MemoryMiB/2 {
-			o.SuggestedMiB = memory
-		}
-	}
-	return o
 }

@@ -30,7 +30,7 @@ func (c *Case) findOwnMemoryLimit() []api.Incident {
 			return !(lost.At(step) > 0) // else the host has taken its memory
 		}
 		// Databases, and guests that report their cache as used, always fill their memory.
-		return isFull && usual() < limitShare*c.sizeAt(step).MemoryMiB
+		return isFull && !c.Victim.Entry.ReportsCacheAsUsed && usual() < limitShare*c.sizeAt(step).MemoryMiB
 	}
 	return c.explainOwnLimit(api.ResourceMemory, c.victimMeans(api.MetricMemoryUsed), func(s usage.Size) float64 { return s.MemoryMiB }, isAffected)
 }

@@ -171,6 +171,11 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 		day := int(r.Grid.StartOf(step).Sub(daily.Grid.From) / units.Day)
 		daily.AddValue(day, allocated.Mean.At(step), 0, seconds)
 	}
+
+	busy := usage.AddValues(table.Measured[api.MetricCPU].Mean, own.Mean)
+	h.PeakCPUUse = api.KnownOrNil(min(1, usage.Quantile(busy, 1)/v.Resources.Processor.Threads))
+	h.MemoryUse = api.KnownOrNil(1 - v.Measured.Memory.AvailableMiB/v.Measured.Memory.TotalMiB)
+	h.IsSimulated = s.opts.IsSimulated
 	h.Limits = findLimits(v)
 	h.Resources = assessment.Means{}
 	for _, metric := range assessment.ListResourceMetrics() {

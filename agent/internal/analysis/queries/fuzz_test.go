@@ -31,7 +31,7 @@ func (a fixedAnswer) Call(context.Context, mesh.HostID, string, []byte) ([]byte,
 }
 
 // newService returns that of host a, which runs the VM web and has the peer b.
-func newService(f *testing.F) *Service {
+func newService(f testing.TB) *Service {
 	store, err := history.Open(history.Options{Dir: f.TempDir()})
 	if err != nil {
 		f.Fatal(err)

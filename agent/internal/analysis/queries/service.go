@@ -48,10 +48,11 @@ type Options struct {
 		usage.Store
 		records.Store
 	}
-	Interval   time.Duration // between two samples
-	Decisions  *records.Decisions
-	Migrations *records.Migrations
-	Logger     *slog.Logger
+	Interval    time.Duration // between two samples
+	Decisions   *records.Decisions
+	Migrations  *records.Migrations
+	Logger      *slog.Logger
+	IsSimulated bool
 
 	View      func() *view.View
 	HostName  func(planner.HostID) string

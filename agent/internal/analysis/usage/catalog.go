@@ -55,6 +55,8 @@ type Entry struct {
 	// SharedStorages and HasLocalDisks say where its disks were last.
 	SharedStorages []string `json:"shared_storages,omitempty"`
 	HasLocalDisks  bool     `json:"has_local_disks,omitempty"`
+	// ReportsCacheAsUsed is as in platform.Domain.
+	ReportsCacheAsUsed bool `json:"reports_cache_as_used,omitempty"`
 
 	savedAt time.Time
 }
@@ -204,6 +206,7 @@ func (e *Entry) noteVM(now time.Time, vm *vms.VM) (hasChanged bool) {
 	}
 	e.ID, e.Name, e.Reference = dom.ID, dom.Name, dom.Reference
 	e.IsContainer = dom.IsContainer()
+	e.ReportsCacheAsUsed = dom.ReportsCacheAsUsed
 	e.LastSeen, e.IsRunning = now, true
 	return hasChanged
 }

@@ -114,7 +114,7 @@ func (l *Ledger) ReadAccount(e Entry, from, to time.Time) (Account, error) {
 		if err != nil {
 			return account, err
 		}
-		account.Totals.AddTotals(&sumTable(table, g, g.Len)[0])
+		account.Totals.AddTotals(&sumTable(table, g, g.Len, &e)[0])
 	}
 	return account, l.addDays(&account, days)
 }
@@ -145,7 +145,7 @@ func (l *Ledger) addDays(account *Account, days Grid) error {
 		}
 	}(len(known))
 	for day := first; day < end; day++ {
-		if err := l.sumDays(known, e.ID, days.StartOf(day), end-day); err != nil {
+		if err := l.sumDays(known, e, days.StartOf(day), end-day); err != nil {
 			return err
 		}
 		totals := known[days.StartOf(day).Unix()]
@@ -155,7 +155,7 @@ func (l *Ledger) addDays(account *Account, days Grid) error {
 		account.Totals.AddTotals(totals)
 		memory := totals.Measured.GuestMemory
 		memory.addSum(totals.Imported.GuestMemory)
-		if mean := memory.Mean(); mean != nil {
+		if mean := memory.Mean(); mean != nil && !e.ReportsCacheAsUsed { // a cache that fills is no growth
 			if account.DailyMemory == nil {
 				account.DailyMemory = days.NewValues()
 			}
@@ -166,7 +166,7 @@ func (l *Ledger) addDays(account *Account, days Grid) error {
 }
 
 // sumDays adds the days from start on up to the first known one, but at most limit.
-func (l *Ledger) sumDays(known dailyTotals, id string, start time.Time, limit int) error {
+func (l *Ledger) sumDays(known dailyTotals, e *Entry, start time.Time, limit int) error {
 	const stepsPerDay = int(units.Day / CoarseStep)
 	days := Grid{From: start, Step: units.Day}
 	for ; days.Len < min(limit, MaxSteps/stepsPerDay); days.Len++ {
@@ -178,11 +178,11 @@ func (l *Ledger) sumDays(known dailyTotals, id string, start time.Time, limit in
 		return nil
 	}
 	g := NewGrid(start, days.End(), CoarseStep)
-	table, err := l.Reader.ReadVM(id, g, summedMetrics...)
+	table, err := l.Reader.ReadVM(e.ID, g, summedMetrics...)
 	if err != nil {
 		return err
 	}
-	for day, totals := range sumTable(table, g, stepsPerDay) {
+	for day, totals := range sumTable(table, g, stepsPerDay, e) {
 		key := days.StartOf(day).Unix()
 		known[key] = nil
 		if totals != (Totals{}) {

@@ -37,11 +37,13 @@ type Use struct {
 	Resident    Sum `json:"resident,omitzero"`
 	Disk        Sum `json:"disk,omitzero"`
 	Network     Sum `json:"network,omitzero"`
+	// Saturated is 1 while the VM uses saturatedShare of its vCPUs. Its Peak is the most vCPUs that were not enough.
+	Saturated Sum `json:"saturated,omitzero"`
 }
 
 // ListSums returns pointers to all fields, always in the same order.
-func (u *Use) ListSums() [5]*Sum {
-	return [...]*Sum{&u.CPU, &u.GuestMemory, &u.Resident, &u.Disk, &u.Network}
+func (u *Use) ListSums() [6]*Sum {
+	return [...]*Sum{&u.CPU, &u.GuestMemory, &u.Resident, &u.Disk, &u.Network, &u.Saturated}
 }
 
 // AddUse adds the use of another time.
@@ -52,10 +54,27 @@ func (u *Use) AddUse(other Use) {
 }
 
 // listUseSeries returns the series in the order of Use.ListSums.
-func (c Columns) listUseSeries() [5]api.Series {
+func (c Columns) listUseSeries(g Grid, e *Entry) [6]api.Series {
 	cpu := c[api.MetricCPU]
 	cpu.Peak = c.WithoutOverhead(cpu.Peak) // it decides on the number of vCPUs
-	return [...]api.Series{cpu, c.findLiveGuestMemory(), c[api.MetricMemoryResident], c.UseOf(api.ResourceDisk), c.UseOf(api.ResourceNetwork)}
+	return [...]api.Series{cpu, c.findLiveGuestMemory(), c[api.MetricMemoryResident], c.UseOf(api.ResourceDisk), c.UseOf(api.ResourceNetwork),
+		markSaturation(c.WithoutOverhead(cpu.Mean), g, e)}
+}
+
+const saturatedShare = 0.9
+
+func markSaturation(used api.Values, g Grid, e *Entry) api.Series {
+	marks := api.Series{Mean: slices.Clone(used), Peak: make(api.Values, len(used))}
+	for step, busy := range used {
+		vcpus := float64(e.SizeAt(g.StartOf(step)).VCPUs)
+		switch {
+		case vcpus > 0 && busy >= saturatedShare*vcpus:
+			marks.Mean[step], marks.Peak[step] = 1, vcpus
+		case IsKnown(busy):
+			marks.Mean[step] = 0
+		}
+	}
+	return marks
 }
 
 // WithoutOverhead returns values of CPU use without the part of QEMU's own threads, where that is known.
@@ -142,9 +161,9 @@ func (t *Totals) AddTotals(other *Totals) {
 var summedMetrics = slices.Concat(Metrics, LossMetrics[:], []api.Metric{MetricOverhead})
 
 // sumTable returns the totals of each run of so many steps.
-func sumTable(table Table, g Grid, run int) []Totals {
+func sumTable(table Table, g Grid, run int, e *Entry) []Totals {
 	all := make([]Totals, (g.Len+run-1)/run)
-	measured, imported := table.Measured.listUseSeries(), table.Imported.listUseSeries()
+	measured, imported := table.Measured.listUseSeries(g, e), table.Imported.listUseSeries(g, e)
 	used, wait := table.Measured[api.MetricCPU].Mean, table.Measured[api.MetricCPUWait]
 	for step := range g.Len {
 		t, seconds := &all[step/run], table.Seconds.At(step)

@@ -18,7 +18,7 @@ func TestSizesRestOnWhatTheGuestReallyUsed(t *testing.T) {
 			api.MetricMemoryUsed: steady(512, peak), api.MetricMemoryResident: steady(48000, 48000),
 			api.MetricCPU: steady(2, 2), MetricOverhead: steady(1.75, 1.75), api.MetricLostDisk: steady(0.25, 1),
 		}}
-		totals := sumTable(table, g, g.Len)[0]
+		totals := sumTable(table, g, g.Len, &Entry{})[0]
 		if use := totals.Measured; (use.GuestMemory.Seconds > 0) != isLive || use.CPU.Peak != 0.25 {
 			t.Errorf("live %v: %+v", isLive, use)
 		}

@@ -39,7 +39,7 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 	switch name := path.Base(r.URL.Path); {
 	case r.Method == http.MethodPost:
 		return `"ours"`
-	case r.URL.Query().Has("typefilter"):
+	case r.URL.Query().Has("typefilter"), name == "tasks" && f.requested.Load() == nil:
 		return "[]"
 	case name == "backup":
 		return `[{"id":"nightly","pool":"prod"}]`
@@ -88,6 +88,7 @@ func TestPollingUsesOnlyAllowedRoutes(t *testing.T) {
 		`/cluster/backup(/\w+/included_volumes)?`,
 		// These read files below /var.
 		`/nodes/a/(replication|tasks(/[^/]+/log)?)`,
+		`/nodes/[ab]/(tasks|rrddata)`,
 		`/nodes/a/qemu/\d+/(config|migrate|rrddata)`,
 		// These send query-blockstats, but not query-block. pvestatd sends the same commands.
 		`/nodes/a/qemu(/\d+/status/current)?`,

@@ -80,6 +80,7 @@ type Manager struct {
 	space         rest.Cache[[]platform.StoragePool]
 	thinPools     thinPoolList
 	protection    protectionFacts
+	statistics    statisticsCache
 	statfsCalls   keylock.Set
 	readings      managed.Poller[readings]
 	locator       blockdev.Locator

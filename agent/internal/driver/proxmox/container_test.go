@@ -98,9 +98,10 @@ func TestContainerImportsOnlyItsOwnHistory(t *testing.T) {
 	begin := time.Now().Add(-24 * time.Hour).Truncate(time.Hour).Unix()
 	var rows []string
 	for i, mib := range []int{900, 900, 900, 300, 200} {
-		rows = append(rows, fmt.Sprintf(`{"time":%d,"cpu":0.25,"maxcpu":2,"mem":%d}`, begin+int64(i)*300, mib<<20))
+		rows = append(rows, fmt.Sprintf(`{"time":%d,"cpu":0.25,"maxcpu":2,"mem":%d}`, begin+int64(i)*1800, mib<<20))
 	}
-	m := newContainerNode(t, answers{"rrddata": "[" + strings.Join(rows, ",") + "]", "tasks": fmt.Sprintf(`[{"type":"vzcreate","endtime":%d}]`, begin+400)})
+	deletion := fmt.Sprintf(`[{"type":"qmdestroy","id":"200","status":"OK","endtime":%d}]`, begin+2400)
+	m := newContainerNode(t, answers{"rrddata": "[" + strings.Join(rows, ",") + "]", "tasks": deletion})
 	readContainer(t, m)
 	var got map[history.Signal][]history.Point
 	a := driver.Agent{LacksHistory: func(string) bool { return true }}
@@ -110,7 +111,7 @@ func TestContainerImportsOnlyItsOwnHistory(t *testing.T) {
 	}
 	list, _ := m.list.Last()
 	err := m.importHistory(t.Context(), a, "a", &list.containers[0])
-	if memory := got[history.RSS]; err != nil || len(memory) != 2 || memory[0].Mean != 300 || got[history.CPUDemand][0].Mean != 0.5 {
+	if memory := got[history.RSS]; err != nil || len(memory) != 12 || memory[0].Mean != 300 || got[history.CPUDemand][0].Mean != 0.5 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if peak := readContainer(t, m).Container.EarlierPeakMiB; peak != 300 {

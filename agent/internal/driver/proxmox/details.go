@@ -301,6 +301,7 @@ func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
 	defer polling.Wait()
 	polling.Go(func() { m.readings.Run(ctx, a, counterPause, m.fetchReadings) })
 	polling.Go(func() { m.watchGaps(ctx, a) })
+	polling.Go(func() { m.watchYear(ctx, a) })
 	var refreshed time.Time
 	for wait := idleStep; driver.Sleep(ctx, wait); {
 		c, _ := m.cluster.Last()

@@ -248,7 +248,7 @@ func isNotHere(err error) bool {
 func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, interfaces []string) platform.Domain {
 	vmid, memory := string(g.VMID), float64(g.Memory)/units.MiB
 	dom := platform.Domain{ID: g.id, Name: names[vmid], Reference: vmid, State: platform.Running, PID: int(g.PID), Cgroup: vmid + ".scope",
-		VCPUs: int(g.CPUs), MemoryMiB: memory, MaxMemoryMiB: memory, Persistent: true,
+		VCPUs: int(g.CPUs), MemoryMiB: memory, MaxMemoryMiB: memory, Persistent: true, ReportsCacheAsUsed: true,
 		Migratable: true, Hardware: platform.Hardware{Platform: c.platformName()}}
 	if actual := m.readings.Last().byPID[g.PID].Balloon.Actual; actual > 0 {
 		dom.MemoryMiB = min(memory, float64(actual)/units.MiB)

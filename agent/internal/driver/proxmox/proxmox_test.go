@@ -19,8 +19,11 @@ import (
 	"time"
 
 	"headroom/agent/history"
+	"headroom/agent/host"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
+	"headroom/agent/internal/recording"
+	model "headroom/agent/internal/resource"
 	"headroom/agent/internal/rules"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
@@ -141,15 +144,20 @@ func TestTokenGoesOnlyToPveproxy(t *testing.T) {
 	}
 }
 
-func TestRowsBecomeMeansOfFiveMinutes(t *testing.T) {
+func TestImportConvertsBusyThreadsToCores(t *testing.T) {
 	var rows []row
-	if err := json.Unmarshal([]byte(`[{"time":0}, {"time":1800,"cpu":0.5,"maxcpu":4,"memhost":2097152}, {"time":1860,"cpu":0.25,"maxcpu":4},
-		{"time":1920,"cpu":0.75,"maxcpu":4}, {"time":2100}, {"time":2160,"cpu":1,"maxcpu":4}, {"time":45360,"cpu":1,"maxcpu":4}]`), &rows); err != nil {
+	if err := json.Unmarshal([]byte(`[{"time":0}, {"time":43200,"cpu":1,"maxcpu":4}, {"time":45000},
+		{"time":46800,"cpu":0.5,"maxcpu":16,"memhost":2097152}]`), &rows); err != nil {
 		t.Fatal(err)
 	}
-	points := averageRows(rows, time.Unix(2200, 0)).toPoints()
-	cpu, memory := points[history.CPUDemand], points[history.RSS]
-	if len(cpu) != 7 || len(memory) != 6 || cpu[0].At.Unix() != 0 || cpu[5].Mean != 2 || cpu[6].At.Unix() != 1800 || cpu[6].Mean != 2 || memory[0].Mean != 2 {
+	node := nodeStatistics{at: time.Unix(47000, 0)}
+	node.cpu.Processor = model.NewProcessor(&host.CPU{Online: 16, Threads: 16, Physical: 8, Cores: 10})
+	node.cpu.Busy.Week = recording.NewSeries(node.at, recording.Threads(16))
+
+	points := guestStatistics{meanRows: meanRows{month: rows}}.listPoints(&node, &guest{})
+
+	demand, used, memory := points[history.CPUDemand], points[history.CPUUsed], points[history.RSS]
+	if len(demand) != 6 || demand[0].At.Unix() != 45000 || demand[5].Mean != 5 || used[5].Mean != 8 || memory[0].Mean != 2 {
 		t.Errorf("%+v", points)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/units"
 	"headroom/internal/agentless"
+	"headroom/internal/growth"
 	"headroom/internal/natural"
 )
 
@@ -61,10 +62,14 @@ func ReadRemote(ctx context.Context, request agentless.Request) (*recording.Clus
 	if r.guests > maxRemoteGuests {
 		return nil, nil, fmt.Errorf("%d guests run, and an assessment reads at most %d: install agents", r.guests, maxRemoteGuests)
 	}
+	r.allowStatistics(r.guests, len(r.nodes))
 	r.visitNodes(ctx, (*remoteNode).readConfiguration)
 	r.nameProcessors()
 	r.assumeHiddenBridges()
 	r.visitNodes(ctx, (*remoteNode).readStatistics)
+	if r.isOverBudget() {
+		return nil, nil, errOverBudget
+	}
 	if len(r.nodes) == 0 || ctx.Err() != nil {
 		return nil, nil, cmp.Or(ctx.Err(), fmt.Errorf("no node could be read; %s: %w", out.Hosts[0].Name, out.Hosts[0].Failure))
 	}
@@ -73,10 +78,47 @@ func ReadRemote(ctx context.Context, request agentless.Request) (*recording.Clus
 		managers[n.Name] = n.manager
 	}
 	out.DetailedSince, out.Unknowns = r.findDetailedSince(), r.listUnknowns(ctx)
+	out.FullStorages = r.listFullStorages(ctx)
+	r.addYear(ctx, out)
 	if request.ReportPeriod > 0 { // last, because checkGrowth can use rough figures
 		out.Unknowns = append(out.Unknowns, r.discardRoughMemory(ctx)...)
 	}
 	return out, managers, nil
+}
+
+// addYear asks for no more if the statistics do not even fill their month.
+func (r *clusterReader) addYear(ctx context.Context, out *recording.Cluster) {
+	var err error
+	if r.findHistoryLength() > 29*units.Day {
+		out.Year, err = r.nodes[0].manager.fetchYear(ctx, r.began)
+	}
+	if err != nil {
+		out.Unknowns = append(out.Unknowns, agentless.Unknown{Subject: agentless.SubjectHistory, Text: fmt.Sprintf("The runway has only a month: %v.", err)})
+	}
+	if len(out.Year.Cores) < growth.LongDays {
+		out.Unknowns = append(out.Unknowns, r.checkGrowth()...)
+	} else if len(r.checkGrowth()) > 0 {
+		for _, n := range r.nodes {
+			n.HoldAllocation(r.began)
+		}
+	}
+}
+
+// listFullStorages returns those without disks of guests, such as for backups. The others are pools.
+func (r *clusterReader) listFullStorages(ctx context.Context) (full []agentless.FullStorage) {
+	const nearlyFull = 0.9
+	all, _ := getFromAPI[[]storageResource](ctx, r.nodes[0].manager, "/cluster/resources?type=storage") // the pools were read from it
+	for _, s := range all {
+		found := agentless.FullStorage{Name: string(s.Name), UsedShare: float64(s.Used / max(1, s.Total))}
+		if s.IsShared == 0 {
+			found.Host = string(s.Node)
+		}
+		isListed := slices.ContainsFunc(full, func(f agentless.FullStorage) bool { return f.Name == found.Name && f.Host == found.Host })
+		if !s.holdsGuests() && found.UsedShare >= nearlyFull && !isListed {
+			full = append(full, found)
+		}
+	}
+	return full
 }
 
 // readOverview checks the token, and finds the nodes.
@@ -170,11 +212,16 @@ func (r *clusterReader) findMonthStep() (longest time.Duration) {
 	return longest
 }
 
-func (r *clusterReader) findDetailedSince() time.Time {
-	var longest time.Duration
+// findHistoryLength returns how far back the statistics of the node that answers reach.
+func (r *clusterReader) findHistoryLength() (longest time.Duration) {
 	for _, n := range r.nodes {
-		longest = max(longest, n.historyLength)
+		longest = max(longest, n.historyLength, n.past.cpu.Busy.Month.FindAge(r.began))
 	}
+	return longest
+}
+
+func (r *clusterReader) findDetailedSince() time.Time {
+	longest := r.findHistoryLength()
 	if r.findMonthStep() > maxRowStep {
 		longest = min(longest, 7*units.Day)
 	}

@@ -1,106 +1,34 @@
 package proxmox
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"net/url"
 	"slices"
-	"time"
 
 	"headroom/agent/internal/recording"
 	"headroom/agent/units"
 )
 
-const (
-	monthOfMeans = "cf=AVERAGE&timeframe=month"
-	// longestRow is the step of a month in version 8.
-	longestRow = 12 * time.Hour
-)
-
-// orNaN returns NaN for a figure that is absent or absurd.
-func (n *number) orNaN() float64 {
-	if n == nil || *n < 0 || *n > 1<<60 {
-		return math.NaN()
-	}
-	return float64(*n)
-}
-
-func (r row) findCores() float64   { return min(1, r.CPU.orNaN()) * r.CPUs.orNaN() }
-func (r row) findUsedMiB() float64 { return r.Used.orNaN() / units.MiB }
-
-func (r row) findNodeMiB() float64 {
-	return (r.NodeMemory.orNaN() - cmp.Or(r.ZFSCache, new(number)).orNaN()) / units.MiB
-}
-
-// newSeries returns one figure of some lists of rows, of which each replaces the earlier ones. Rows only exist for
-// complete steps, so the latest figure lasts until now unless it is stale.
-func newSeries(now time.Time, figureOf func(row) float64, lists ...[]row) recording.Series {
-	series := recording.NewSeries(now, math.NaN())
-	for _, rows := range lists {
-		for i := 1; i < len(rows); i++ {
-			from, to, value := rows[i-1].Time.asTime(), rows[i].Time.asTime(), figureOf(rows[i])
-			length := to.Sub(from)
-			if length <= 0 || length > longestRow || math.IsNaN(value) {
-				continue
-			}
-			if now.Sub(to) <= 2*length {
-				to = now.Add(units.Day)
-			}
-			series.Set(from, to, value)
-		}
-	}
-	return series
-}
-
-// findFirstStep may return that of version 8 on a node that was upgraded since.
-func findFirstStep(rows []row) time.Duration {
-	if len(rows) < 2 {
-		return 0
-	}
-	return rows[1].Time.asTime().Sub(rows[0].Time.asTime())
-}
-
-// needsFinerRows reports whether the latest rows are missing, or too long to show the course of a day.
-func needsFinerRows(rows []row) bool {
-	return len(rows) < 2 || findFirstStep(rows[len(rows)-2:]) > maxRowStep
-}
-
 func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Guest, error) {
-	m, now := n.manager, n.reader.began
-	created, err := m.findCreation(ctx, n.Name, g)
-	fetchRows := func(query string) (rows []row) {
-		if err == nil {
-			rows, err = m.fetchRows(ctx, n.Name, g, query, created)
-		}
-		return rows
+	now, isReport := n.reader.began, n.reader.request.ReportPeriod > 0
+	s, err := n.manager.fetchGuestStatistics(ctx, n.Name, g, wantedRows{means: true, peaks: isReport})
+	if err != nil {
+		return nil, err
 	}
-	month := fetchRows(monthOfMeans)
-	if first := slices.IndexFunc(month, func(r row) bool { return r.CPU != nil }); first >= 0 {
-		n.historyLength = max(n.historyLength, now.Sub(month[first].Time.asTime()))
-	}
-	out := &recording.Guest{ResidentMiB: float64(g.findResidentBytes()) / units.MiB, UsedMiB: newSeries(now, row.findUsedMiB, month)}
-	out.Cores.Month = newSeries(now, row.findCores, month)
-	out.Cores.Week = out.Cores.Month
-	n.monthStep = max(n.monthStep, findFirstStep(month))
-	if needsFinerRows(month) {
-		week := fetchRows("cf=AVERAGE&timeframe=week")
-		var day []row
-		if needsFinerRows(week) { // otherwise single minutes would replace the means of half hours
-			day = fetchRows("cf=AVERAGE&timeframe=day")
-		}
-		out.Cores.Week = newSeries(now, row.findCores, week, day)
-	}
+
+	out := s.record(&n.past, g)
+	out.ResidentMiB = float64(g.findResidentBytes()) / units.MiB
+	out.Received = newSeries(now, func(r row) float64 { return r.NetIn.orNaN() }, s.month)
+	out.Sent = newSeries(now, func(r row) float64 { return r.NetOut.orNaN() }, s.month)
+	n.historyLength = max(n.historyLength, out.Busy.Month.FindAge(now), out.Busy.Week.FindAge(now))
+	n.monthStep = max(n.monthStep, findFirstStep(s.month))
 	if !out.Cores.Week.HasValueSince(now.Add(-7 * units.Day)) {
 		n.unrecorded = append(n.unrecorded, g.id)
 	}
-	var peak memoryPeak
-	if g.isContainer {
-		peak = findPeak(fetchRows(weekOfPeaks))
-		m.noteHistory(g.id, peak)
-	} else if n.reader.request.ReportPeriod > 0 {
-		recordPeaks(now, out, g, fetchRows("cf=MAX&timeframe=month"))
-	}
+
+	peak := findPeak(s.peaks)
+	n.manager.noteHistory(g.id, peak)
 	findAllocated := func(r row) float64 {
 		switch {
 		case r.CPU == nil: // it was shut off
@@ -110,26 +38,15 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 		}
 		return r.MaxMemory.orNaN() / units.MiB
 	}
-	out.AllocatedMiB = newSeries(now, findAllocated, month)
-	return out, err
+	out.AllocatedMiB = newSeries(now, findAllocated, s.month)
+	return out, nil
 }
 
-// recordPeaks takes a VM without rows to need its whole size, since its means would make it look oversized.
-func recordPeaks(now time.Time, out *recording.Guest, g *guest, peaks []row) {
-	if len(peaks) == 0 {
-		out.PeakCores = recording.NewSeries(now, float64(g.CPUs))
-		out.PeakMiB = recording.NewSeries(now, float64(g.Memory)/units.MiB)
-		return
-	}
-	out.PeakCores = newSeries(now, row.findCores, peaks)
-	out.PeakMiB = newSeries(now, row.findUsedMiB, peaks)
-}
-
-// discardRoughMemory returns the names of the VMs whose memory use it discards. Unless a balloon driver reports,
-// version 8 records a VM's size times the resident share of QEMU's address space, which can be far below its use.
+// discardRoughMemory returns the names of the VMs whose memory use it discards, because it may be far too low.
 func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string) {
+	isMerging := slices.ContainsFunc(n.reader.nodes, func(other *remoteNode) bool { return other.status.KSM.Shared > 0 }) // a VM may have run there
 	list, _ := n.manager.list.Last()
-	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return g.HostMemory > 0 })
+	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return g.boundsMemoryUse(isMerging) })
 	if len(vms) == 0 {
 		return nil
 	}
@@ -137,11 +54,31 @@ func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string
 	for _, g := range vms {
 		hasDriver := slices.ContainsFunc(statuses, func(s monitorStatus) bool { return s.PID == g.PID && s.Balloon.Free != nil })
 		if recorded := n.Guests[g.id]; recorded != nil && !hasDriver {
-			recorded.UsedMiB = recording.Series{}
+			recorded.UsedMiB = recording.Series[float64]{}
 			discarded = append(discarded, string(g.Name))
 		}
 	}
 	return discarded
+}
+
+// restoreMergedMemory adds the savings of KSM to the VMs of version 9, whose figures lack them. It is unknown whose
+// pages are merged, so each VM gets the same share of what it seems not to occupy.
+func (n *remoteNode) restoreMergedMemory() {
+	list, _ := n.manager.list.Last()
+	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return g.HostMemory == 0 || n.Guests[g.id] == nil })
+	if len(vms) == 0 {
+		return
+	}
+
+	var unoccupied number
+	for _, g := range vms {
+		unoccupied += g.Memory - g.findResidentBytes()
+	}
+	restored := min(n.status.KSM.Shared, unoccupied)
+	for _, g := range vms {
+		n.Guests[g.id].ResidentMiB += float64(restored/max(1, unoccupied)*(g.Memory-g.findResidentBytes())) / units.MiB
+	}
+	n.Present.Memory.MergedMiB = float64(restored) / units.MiB
 }
 
 // recordPools reads a shared storage on each node, because each keeps its own statistics, and a new node's are short.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/internal/cluster/cephstate"
 	"headroom/agent/internal/recording"
+	model "headroom/agent/internal/resource"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
@@ -43,8 +43,7 @@ type remoteNode struct {
 	monthStep time.Duration
 	// unrecorded has the Domain.ID of each guest without statistics.
 	unrecorded []string
-	// usedMiB includes the guests that no longer run.
-	usedMiB recording.Series
+	past       nodeStatistics
 }
 
 // nodeStatus has its memory in bytes.
@@ -79,7 +78,7 @@ func (r *clusterReader) newNode(name string) *remoteNode {
 	return n
 }
 
-func (n *remoteNode) formatAPIPath() string { return "/nodes/" + url.PathEscape(n.Name) }
+func (n *remoteNode) formatAPIPath() string { return formatNodePath(n.Name) }
 
 func (n *remoteNode) readLists(ctx context.Context) (err error) {
 	if n.status, err = getFromAPI[nodeStatus](ctx, n.manager, n.formatAPIPath()+"/status"); err != nil {
@@ -157,6 +156,16 @@ func (n *remoteNode) readStatistics(ctx context.Context) (err error) {
 		return err
 	}
 	n.expectedVotes = info.Votes.Expected
+
+	threads := int(n.status.CPU.CPUs)
+	cpu := &n.Present.CPU
+	*cpu = host.CPU{Online: threads, Threads: threads, Physical: min(threads, max(threads/2, int(n.status.CPU.Cores)))}
+	cpu.Cores = cpu.CountCores()
+	n.past, err = m.fetchNodeStatistics(ctx, n.Name, model.NewProcessor(cpu), r.began)
+	if err != nil {
+		return err
+	}
+
 	list, _ := m.list.Last()
 	for _, g := range list.listActive() {
 		if err := m.readDetails(ctx, n.Name, &g); err != nil && !isNotHere(err) {
@@ -181,38 +190,36 @@ func (n *remoteNode) recordHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	month, err := n.manager.fetchStatistics(ctx, n.formatAPIPath(), monthOfMeans)
-	if err != nil {
-		return err
-	}
-	n.usedMiB = newSeries(n.reader.began, row.findNodeMiB, month)
-	threads := int(n.status.CPU.CPUs)
-	cpu := host.CPU{Online: threads, Threads: threads, Physical: min(threads, max(threads/2, int(n.status.CPU.Cores)))}
-	cpu.Cores = cpu.CountCores()
-	n.Present = host.Status{CPU: cpu, Memory: n.describeMemory(rows)}
+
+	n.Present.Memory = n.describeMemory(rows)
+	n.restoreMergedMemory()
 	n.OwnCores = n.estimateOwnCores(rows)
 	n.UnclearMiB = n.estimateUnclearMemory()
-	n.SumGuests(n.reader.began)
+	n.SetHistory(n.reader.began, n.past.cpu)
 	return nil
 }
 
 // estimateOwnCores compares the node with its guests in their last complete half hour.
-func (n *remoteNode) estimateOwnCores(rows []row) float64 {
+func (n *remoteNode) estimateOwnCores(rows []row) recording.Cores {
 	const period = 30 * time.Minute
 	start := n.reader.began.Truncate(period).Add(-period)
-	var used mean
+	var sum, count recording.Threads
 	for _, r := range rows {
-		if since := r.Time.asTime().Sub(start); since > 0 && since <= period && r.findCores() >= 0 {
-			used = mean{used.sum + r.findCores(), used.count + 1}
+		since := r.Time.asTime().Sub(start)
+		if since > 0 && since <= period && r.findBusy() >= 0 {
+			sum += r.findBusy()
+			count++
 		}
 	}
-	own := used.sum / max(1, used.count)
+
+	busy := sum / max(1, count)
+	own := busy
 	for _, g := range n.Guests {
-		if cores := g.Cores.Week.At(start); cores > 0 {
-			own -= cores
+		if g.Busy.Week.At(start) > 0 {
+			own -= g.Busy.Week.At(start)
 		}
 	}
-	return max(0, own)
+	return n.past.cpu.ToCores(max(0, own), busy)
 }
 
 func (n *remoteNode) describeMemory(rows []row) host.Memory {
@@ -243,7 +250,10 @@ func (n *remoteNode) describeMemory(rows []row) host.Memory {
 
 // estimateUnclearMemory returns 0 for version 9. Version 8 reports neither the cache of ZFS, nor what a VM occupies.
 func (n *remoteNode) estimateUnclearMemory() float64 {
-	own := n.status.Memory.Used + n.status.KSM.Shared
+	own := n.status.Memory.Used
+	if !slices.ContainsFunc(n.listed, func(g guest) bool { return g.HostMemory > 0 }) {
+		own += n.status.KSM.Shared
+	}
 	var unclear number
 	for _, g := range n.listed {
 		own -= g.findResidentBytes()

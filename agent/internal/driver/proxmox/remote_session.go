@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// maxRemoteCalls is how many nodes are read at once. Each gets one request at a time, since it has only three workers.
-	maxRemoteCalls = 6
+	// maxRemoteCalls is how many requests are open at once. The named node computes all statistics, and has only three workers.
+	maxRemoteCalls = 3
 	connectTimeout = 10 * time.Second
 	// statusNoConnection and those above it are pveproxy's, when it cannot forward a request to another node.
 	statusNoConnection = 595
@@ -36,6 +36,7 @@ var errOnlyGET = errors.New("an assessment sends only GET requests")
 // session reads the API from another machine. It keeps all answers but statistics, so the managers of all nodes see
 // the same cluster, and ask nothing twice.
 type session struct {
+	replyBudget
 	client  rest.Client
 	server  string
 	token   string
@@ -112,7 +113,7 @@ func (s *session) sendRequest(ctx context.Context, method, path string) (rest.An
 	if method != http.MethodGet {
 		return rest.Answer{}, errOnlyGET
 	}
-	if strings.Contains(path, "/rrddata?") {
+	if isStatistics(path) {
 		return s.fetchAnswer(ctx, path)
 	}
 	fetchOnce, _ := s.answers.LoadOrStore(path, sync.OnceValues(func() (rest.Answer, error) { return s.fetchAnswer(ctx, path) }))
@@ -120,12 +121,18 @@ func (s *session) sendRequest(ctx context.Context, method, path string) (rest.An
 }
 
 func (s *session) fetchAnswer(ctx context.Context, path string) (rest.Answer, error) {
+	if s.isOverBudget() {
+		return rest.Answer{}, errOverBudget
+	}
+
 	header := http.Header{"Authorization": {"PVEAPIToken=" + s.token}}
 	answer, err := s.client.Call(ctx, http.MethodGet, path, header, "")
 	isBrokenOff := answer.Status > statusNoConnection || err != nil && !rest.WasNotSent(err) && !errors.Is(err, context.DeadlineExceeded)
 	if isBrokenOff { // as when pveproxy replaces a worker
 		answer, err = s.client.Call(ctx, http.MethodGet, path, header, "")
 	}
+	s.countReply(path, answer.Body)
+
 	switch {
 	case ctx.Err() != nil:
 		return answer, ctx.Err()

@@ -63,8 +63,8 @@ func TestSeriesHoldsOnlyARecentRow(t *testing.T) {
 	rows := []row{{Time: 1800}, {Time: 3600, CPU: new(number(0.5)), CPUs: new(number(4))}, {Time: 5400}}
 	for second, isHeld := range map[int64]bool{5500: true, 9000: false} {
 		now := time.Unix(second, 0)
-		series := newSeries(now, row.findCores, rows)
-		if series.At(time.Unix(1800, 0)) != 2 || !math.IsNaN(series.At(time.Unix(1799, 0))) || (series.At(now) == 2) != isHeld {
+		series := newSeries(now, row.findBusy, rows)
+		if series.At(time.Unix(1800, 0)) != 2 || !math.IsNaN(float64(series.At(time.Unix(1799, 0)))) || (series.At(now) == 2) != isHeld {
 			t.Errorf("at %d it has %v", second, series.At(now))
 		}
 	}
@@ -87,6 +87,6 @@ func FuzzPlainRows(f *testing.F) {
 		if want, err := decodeData[[]row]("", body); isPlain && err == nil && !cmp.Equal(got, want) {
 			t.Error(cmp.Diff(want, got))
 		}
-		newSeries(time.Unix(3600, 0), row.findCores, got)
+		newSeries(time.Unix(3600, 0), row.findBusy, got)
 	})
 }

@@ -64,7 +64,36 @@ func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.
 		unknowns = append(unknowns, agentless.Unknown{Subject: agentless.SubjectHistory,
 			Text: fmt.Sprintf("This version shows a month only in %.0f-hour means, which the runway uses. The report covers at most a week.", step.Hours())})
 	}
-	return append(unknowns, r.checkGrowth()...)
+	return append(unknowns, r.checkHistoryLength()...)
+}
+
+// checkHistoryLength finds a node with longer statistics by its storages, because only those requests are forwarded.
+func (r *clusterReader) checkHistoryLength() []agentless.Unknown {
+	length := r.findHistoryLength()
+	longest, better := length+units.Day, ""
+	for _, n := range r.nodes {
+		for _, pool := range n.Pools {
+			age := pool.Used.FindAge(r.began)
+			if age > longest && n.Name != r.cluster.node {
+				longest, better = age, n.Name
+			}
+		}
+	}
+
+	u := agentless.Unknown{Subject: agentless.SubjectHistory, AffectsFailover: length < 7*units.Day}
+	u.Text = fmt.Sprintf("The statistics on %s cover only %.1f days", r.cluster.node, length.Hours()/24)
+	if u.AffectsFailover {
+		u.Text += ", and N+1 needs a week"
+	}
+	switch {
+	case better != "":
+		u.Text += fmt.Sprintf(". Those on %s cover %.0f: give that node to --proxmox.", better, longest.Hours()/24)
+	case u.AffectsFailover:
+		u.Text += ". Give an older node to --proxmox, or repeat the assessment later."
+	default:
+		return nil
+	}
+	return []agentless.Unknown{u}
 }
 
 func (r *clusterReader) discardRoughMemory(ctx context.Context) []agentless.Unknown {
@@ -82,13 +111,13 @@ func (r *clusterReader) discardRoughMemory(ctx context.Context) []agentless.Unkn
 // checkGrowth notices guests that have replaced others, which look like growth because the others' history is not read.
 func (r *clusterReader) checkGrowth() []agentless.Unknown {
 	const week, leastShare = 7 * units.Day, 0.02
-	findGrowth := func(s recording.Series) float64 {
+	findGrowth := func(s recording.Series[float64]) float64 {
 		return s.Average(r.began, week) - s.Average(r.began.Add(-3*week), week)
 	}
 	var ofNodes, ofGuests, used float64
 	for _, n := range r.nodes {
-		ofNodes += findGrowth(n.usedMiB)
-		used += n.usedMiB.Average(r.began, week)
+		ofNodes += findGrowth(n.past.usedMiB)
+		used += n.past.usedMiB.Average(r.began, week)
 		for _, g := range n.Guests {
 			ofGuests += findGrowth(g.UsedMiB)
 		}

@@ -17,7 +17,7 @@ func TestRealRowsAsSeries(t *testing.T) {
 		t.Fatal(err, isPlain)
 	}
 	now := time.Unix(1798306700, 0)
-	if cores := newSeries(now, row.findCores, rows).At(now); !(cores > 0.55 && cores < 0.56) {
+	if cores := newSeries(now, row.findBusy, rows).At(now); !(cores > 0.55 && cores < 0.56) {
 		t.Errorf("the VM uses %v cores, want 27.6 %% of 2", cores)
 	}
 }

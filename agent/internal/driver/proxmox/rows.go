@@ -9,6 +9,25 @@ import (
 	"headroom/agent/internal/driver/rest"
 )
 
+// row has the means of the time up to Time. What was not measured is left out.
+type row struct {
+	Time      number  `json:"time"`
+	CPU       *number `json:"cpu"` // share of CPUs
+	CPUs      *number `json:"maxcpu"`
+	Memory    *number `json:"memhost"` // bytes on the node, less what KSM saves
+	Used      *number `json:"mem"`     // with the page cache; without a balloon driver, about Memory
+	DiskRead  *number `json:"diskread"`
+	DiskWrite *number `json:"diskwrite"`
+	NetIn     *number `json:"netin"`
+	NetOut    *number `json:"netout"`
+	MaxMemory *number `json:"maxmem"`
+	// A node has NodeMemory, and since version 9 ZFSCache. The others are of a storage.
+	NodeMemory *number `json:"memused"`
+	ZFSCache   *number `json:"arcsize"`
+	UsedSpace  *number `json:"used"`
+	TotalSpace *number `json:"total"`
+}
+
 // maxRows is far more than any timeframe has.
 const maxRows = 10_000
 

@@ -30,6 +30,10 @@ type storageResource struct {
 	Total    number `json:"maxdisk"`
 }
 
+func (r storageResource) holdsGuests() bool {
+	return slices.ContainsFunc(strings.Split(r.Content, ","), func(kind string) bool { return slices.Contains(guestContent, kind) })
+}
+
 const storageAvailable = "available"
 
 // readStorageStatus returns this node's storages for guests. Proxmox VE answers from memory.
@@ -39,8 +43,7 @@ func (m *Manager) readStorageStatus(ctx context.Context) (statuses []storage, _ 
 	all = slices.DeleteFunc(all, func(r storageResource) bool { return string(r.Node) != c.node })
 	isUnreported := hasStoppedReporting(all)
 	for _, r := range all {
-		holdsGuests := slices.ContainsFunc(strings.Split(r.Content, ","), func(kind string) bool { return slices.Contains(guestContent, kind) })
-		if !holdsGuests {
+		if !r.holdsGuests() {
 			continue
 		}
 		status := storage{Name: r.Name, Type: r.Type, IsShared: r.IsShared, Total: r.Total, Used: r.Used, Free: r.Total - r.Used}

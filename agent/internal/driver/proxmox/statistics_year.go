@@ -1,0 +1,61 @@
+package proxmox
+
+import (
+	"context"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/support/levels"
+	"headroom/agent/units"
+)
+
+// longestYearRow is the step of a year in version 8. That of version 9 is six hours.
+const longestYearRow = 7 * units.Day
+
+// fetchYear adds up the statistics of all nodes. Only their course counts, and such long means seldom fill the cores
+// of a node, so a busy thread stands for a core.
+func (m *Manager) fetchYear(ctx context.Context, now time.Time) (levels.Year, error) {
+	c, err := m.readCluster(ctx)
+	if err != nil {
+		return levels.Year{}, err
+	}
+
+	var nodes []levels.Series
+	for name := range c.online {
+		rows, err := m.fetchStatistics(ctx, formatNodePath(name), "cf=AVERAGE&timeframe=year")
+		if err != nil {
+			return levels.Year{}, err
+		}
+		nodes = append(nodes, spreadOverHours(rows, now))
+	}
+	return levels.SumYear(nodes, now), nil
+}
+
+func spreadOverHours(rows []row, now time.Time) levels.Series {
+	hours := levels.NewYearSeries(now)
+	for i := 1; i < len(rows); i++ {
+		from, to := rows[i-1].Time.asTime(), rows[i].Time.asTime()
+		if to.Sub(from) > longestYearRow {
+			continue
+		}
+		for hour := max(hours.First, levels.HourOf(from)); hour < min(hours.End(), levels.HourOf(to)); hour++ {
+			hours.Cores[hour-hours.First] = float64(rows[i].findBusy())
+			hours.Allocated[hour-hours.First] = rows[i].findNodeMiB()
+		}
+	}
+	return hours
+}
+
+// watchYear gives the agent the year of the cluster once a day.
+func (m *Manager) watchYear(ctx context.Context, a driver.Agent) {
+	for pause := time.Minute; a.NoteYear != nil && driver.Sleep(ctx, pause); {
+		year, err := m.fetchYear(ctx, time.Now())
+		if err != nil {
+			a.Logger.Debug("the year of statistics is not read", "err", err)
+			pause = time.Hour
+			continue
+		}
+		a.NoteYear(year)
+		pause = units.Day
+	}
+}
