@@ -158,12 +158,12 @@ func (r Runway) Explain() []string {
 	if r.Reason != "" && (r.State == RunwayEnds || r.State == RunwayExhausted) {
 		sentences = append(sentences, "CPU and memory are not judged: "+r.Reason+".")
 	}
-	for _, sentence := range []string{r.DescribeMargin(), r.describeMigrations(), r.describePurchases(), r.describeBasis()} {
+	for _, sentence := range []string{r.DescribeMargin(), r.describeMigrations(), r.describePurchases()} {
 		if sentence != "" {
 			sentences = append(sentences, sentence)
 		}
 	}
-	return sentences
+	return append(sentences, r.ExplainBasis()...)
 }
 
 // DescribeMargin says in one sentence how much growth still fits; empty: that is unknown.
@@ -228,8 +228,8 @@ func (e RunwayExtension) describe() string {
 	return text + ")"
 }
 
-// describeBasis names the growth of CPU and memory, and the history that shows it; empty: there is nothing to justify.
-func (r Runway) describeBasis() string {
+// ExplainBasis names the growth of CPU and memory, and the history that shows it; empty: there is nothing to justify.
+func (r Runway) ExplainBasis() []string {
 	const month = 30
 	var rates []string
 	for _, t := range r.Trends {
@@ -242,7 +242,7 @@ func (r Runway) describeBasis() string {
 		}
 	}
 	if r.HorizonDays == 0 || len(rates) == 0 && r.Extension == nil {
-		return ""
+		return nil
 	}
 	growth := "no clear growth"
 	if len(rates) > 0 {
@@ -255,7 +255,7 @@ func (r Runway) describeBasis() string {
 	if r.ImportedDays > 0 && len(rates) > 0 {
 		text += fmt.Sprintf(" Imported history (%s) lacks deleted VMs, so it may overstate growth.", plural.Count(r.ImportedDays, "day"))
 	}
-	return text
+	return []string{text}
 }
 
 // Summary says in one sentence how long the capacity lasts.

@@ -32,13 +32,13 @@ func TestCommandsWithoutAgents(t *testing.T) {
 		code       int
 	}{
 		{"report" + ca, "headroom install root@pve1 root@pve2`", cli.ExitOK},
-		{"report" + ca, "its quorum.\nNo guest can be restarted", cli.ExitOK},
-		{"capacity" + ca, "a QDevice.\nUncertain: The API does not show corosync's", cli.ExitOK},
+		{"report" + ca, "Risks:   No guest can be restarted", cli.ExitOK},
+		{"capacity" + ca, "its quorum.\n         Uncertain: The API does not show corosync's", cli.ExitOK},
 		{"capacity --add-hosts 1" + ca, "N+1 holds for no guest", cli.ExitOK},
 		{"report" + ca, "peak of up to a month", cli.ExitOK},
-		{"report --html --proxmox-token-file token" + ca, "<h2>Next step</h2>", cli.ExitOK},
+		{"report --html --proxmox-token-file token" + ca, "<h2>What to do next</h2>", cli.ExitOK},
 		{"report --json --since 1d" + ca, `"cannot_migrate"`, cli.ExitOK},
-		{"capacity --check --proxmox-fingerprint " + fingerprint, "Only agents can measure", cli.ExitFailed},
+		{"capacity -v --check --proxmox-fingerprint " + fingerprint, "Only agents can measure", cli.ExitFailed},
 		{"capacity --add-vms 99 --vm-like vm100" + ca, "even with all hosts up", cli.ExitOK},
 		{"capacity --without pve7" + ca, "pve7", cli.ExitNotFound},
 		{"capacity", "--proxmox-fingerprint " + fingerprint, cli.ExitFailed},

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -42,9 +41,9 @@ The check includes CPU models and disks. Hosts with a running or planned drain c
 unavailable. An unreachable host is listed, and fails --check until it has left the cluster
 or is revoked. If the platform has a quorum, that must survive the failure of each host too.
 
-The runway is the date at which the growth of the last two to eight weeks breaks N+1 or fills
-a storage pool. It looks four times as far ahead as that history is long. The what-if flags
-can be combined, and change nothing in the cluster.
+The runway is the month in which the growth of up to a year breaks N+1 or fills a storage
+pool. It looks four times as far ahead as the history is long, and at most a year. The
+what-if flags can be combined, and change nothing in the cluster.
 
 DRAIN shows whether a drain would empty the host now. If it differs from FIT, the reason
 follows the table.
@@ -55,7 +54,7 @@ headroom does not restart the VMs of a failed host.
 
 The third table shows the space in each storage pool, and when its growth will fill it.
 
-Finally, it lists the hosts that could be powered off without losing N+1, even at the highest
+With -v, it lists the hosts that could be powered off without losing N+1, even at the highest
 peak of the stored history. A host powers itself off only if power.may_sleep is set there.` + agentlessHelp,
 		Example: "  headroom capacity\n  headroom capacity --check --json\n  headroom capacity --without hv1 --add-hosts 2 --host-like hv3\n" +
 			"  headroom capacity --add-vms 10 --vm-like web1 --growth 20",
@@ -98,9 +97,11 @@ func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 	}{r.Capacity, r.Findings}
 	doubts := historytext.ListDoubts(&r.Findings)
 	err = c.printResult(answer, func(w *tabwriter.Writer) {
-		writeFailoverVerdict(w, &r.Capacity, doubts)
+		writeOverview(w, &r.Capacity, historytext.NewAgentlessOverview(r))
 		writeCapacityDetails(w, &r.Capacity, float64(c.idleWatts), c.verbose)
-		writeLimits(w, historytext.ListAgentlessLimits(&r.Findings), historytext.DescribeNextStep(&r.Findings))
+		if c.verbose {
+			writeSection(w, "Assumptions and limits", historytext.ListAgentlessLimits(&r.Findings))
+		}
 	})
 	if err == nil && c.check && (!r.Capacity.Fits || len(doubts) > 0) {
 		return errChecksFailed
@@ -154,31 +155,28 @@ const checkingCapacity = "Checking N+1, the runway and spare hosts"
 const shownReasons = 2
 
 func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
-	writeFailoverVerdict(w, c, nil)
+	writeOverview(w, c, historytext.NewOverview(c, nil))
 	writeCapacityDetails(w, c, idleWatts, verbose)
 }
 
-func writeFailoverVerdict(w io.Writer, c *api.Capacity, doubts []string) {
+func writeOverview(w io.Writer, c *api.Capacity, o historytext.Overview) {
 	if c.Scenario != nil {
 		cli.WriteRow(w, "What if: "+c.Scenario.String()+".")
 	}
-	verdict := slices.Concat([]string{c.Summary()}, c.ExplainQuorum(), doubts, []string{c.DescribeScarcest()})
-	cli.WriteRow(w, strings.TrimSpace(strings.Join(verdict, "\n")))
+	cli.WriteRow(w, strings.Join(o.ListLines(), "\n"))
 }
 
 func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
 	if len(c.Unplaced) > 0 { // the tables would leave them out
+		cli.WriteRow(w)
 		for i, vm := range c.Unplaced {
 			if verbose || i == 0 {
 				cli.WriteRow(w, vm.Name+" fits on no host: "+vm.Reason+".")
 			}
 		}
-		writeUnreachable(w, c.Silent)
 		return
 	}
-	if c.Runway != nil {
-		cli.WriteRow(w, strings.Join(append(c.Runway.Explain(), c.ExplainPeaks()...), "\n"))
-	}
+
 	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE")
 	var homeless []string
 	for i, l := range append(c.Hosts, c.Zones...) {
@@ -217,11 +215,12 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 		cli.WriteRow(w, row...)
 	}
 	writeStorage(w, c.Storage)
-	if c.Surplus != nil {
-		cli.WriteRow(w, "\n"+strings.Join(c.ExplainSurplus(idleWatts), "\n"))
+	writeSection(w, "Notes", c.Explain())
+
+	if verbose || idleWatts > 0 || c.Surplus != nil && c.Surplus.HasTimedOut {
+		writeSection(w, "Spare hosts", c.ExplainSurplus(idleWatts))
 	}
-	if sentences := c.Explain(); len(sentences) > 0 {
-		cli.WriteRow(w, "\n"+strings.Join(sentences, "\n"))
+	if verbose && c.Runway != nil {
+		writeSection(w, "Runway", c.Runway.ExplainBasis())
 	}
-	writeUnreachable(w, c.Silent)
 }

@@ -283,7 +283,7 @@ func TestSpareHostIsNotPromisedBeyondTheRunway(t *testing.T) {
 	for _, state := range []api.RunwayState{api.RunwayEnds, api.RunwayBeyondYear} {
 		runway := api.Runway{State: state, Trends: []api.RunwayTrend{{Resource: api.ResourceCPU, State: state, PerDay: 1}}}
 		var out strings.Builder
-		writeCapacity(&out, &api.Capacity{Runway: &runway, Surplus: &api.Surplus{Always: []string{"hv1"}, HostHours: 168}}, 0, false)
+		writeCapacity(&out, &api.Capacity{Runway: &runway, Surplus: &api.Surplus{Always: []string{"hv1"}, HostHours: 168}}, 0, true)
 		if strings.Contains(out.String(), "only for now") != (state == api.RunwayEnds) || !strings.Contains(out.String(), "all week, but") {
 			t.Error(out.String())
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/forecasttext"
 )
 
 // forecastCmd shows the forecast of one VM.
@@ -22,10 +24,12 @@ func (c *forecastCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "forecast VM",
 		Short: "Show the forecast demand of a VM",
-		Long: `Show the forecast CPU demand of a VM: first for the next minutes, then for the next
-day. P90 is the value that the demand stays below with a probability of 90 %. The peak
-is the highest step. The next day is shown by the hour, and by the quarter of an hour
-where the demand is expected to change.
+		Long: `Show the expected peak of a VM's CPU demand, and a chart of its last day, its next day
+and its vCPUs. Until there is a forecast of the next day, the chart covers some minutes.
+
+-v adds tables for the next minutes and the next day. P90 is the value that the demand stays
+below with a probability of 90 %. The peak is the highest step. The next day is shown by the
+hour, and by the quarter of an hour where the demand is expected to change.
 
 Below each forecast are its methods. The loss is the recent mean error of a method on this
 VM. The forecast blends the methods, and those with a small loss weigh more. A method is
@@ -36,21 +40,53 @@ continues. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := queryVM(cmd.Context(), c.env, args[0], (*api.Client).Forecast)
+			f, err := queryVM(cmd.Context(), c.env, args[0], c.askOutlook)
 			if err != nil {
 				return err
 			}
-			return c.printResult(f, func(w *tabwriter.Writer) { forecastTable(w, f) })
+			return c.printResult(f.VMForecast, func(w *tabwriter.Writer) { c.writeOutlook(w, &f) })
 		},
 	}
+}
+
+// askOutlook does without the history and the size if the agent does not give them.
+func (c *forecastCmd) askOutlook(client *api.Client, ctx context.Context, name string) (o forecasttext.Outlook, err error) {
+	o.VMForecast, err = client.Forecast(ctx, name)
+	if err != nil || c.json {
+		return o, err
+	}
+
+	o.Now = time.Now()
+	back, step := o.ChooseHistory()
+	o.History, _ = client.History(ctx, o.VM, back, step)
+	vms, _ := client.VMs(ctx)
+	for _, vm := range vms {
+		if vm.ID == o.VM {
+			o.VCPUs = vm.VCPUs
+		}
+	}
+	return o, nil
+}
+
+func (c *forecastCmd) writeOutlook(w *tabwriter.Writer, o *forecasttext.Outlook) {
+	writeLines(w, o.Summarise())
+	writeLines(w, o.DrawChart())
+	cli.WriteRow(w)
+	for _, h := range o.HotSpots {
+		cli.WriteRow(w, "Hot spot:", h)
+	}
+
+	if c.verbose {
+		forecastTable(w, o.VMForecast)
+		return
+	}
+	resourceRows(w, o.Memory, o.Disk, o.Network)
+	cli.WriteRow(w, "-v adds the quantiles of each step, and the methods.")
 }
 
 func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 	cli.WriteRow(w, "VM:", f.Name)
 	cli.WriteRow(w, "CPU demand:", describeForecast(f.CPU))
-	for _, h := range f.HotSpots {
-		cli.WriteRow(w, "Hot spot:", h)
-	}
 	resourceRows(w, f.Memory, f.Disk, f.Network)
 	var steps [][]string
 	for i, q := range f.CPU.Steps {

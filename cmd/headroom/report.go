@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -39,15 +41,13 @@ func (c *reportCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report",
 		Short: "Report what headroom migrated or advised, its benefit, oversized VMs and trends",
-		Long: `Report on the whole cluster: migrations and advice by cause, the CPU wait that they saved
-or would have saved, the balance of the hosts, the VMs that waited most, oversized VMs,
-and the runway: when capacity runs out at the present growth.
+		Long: `Report on the whole cluster. It opens with N+1 and the runway, the risks, what to do next
+in order of urgency, and the CPU wait that migrations saved or would have saved. Tables of
+the hosts, the migrations, and the slow, undersized, oversized and idle VMs follow.
 
 The benefit is an estimate. It compares the period with a placement in which each VM
 stayed where it was at the start, or where an operator put it. Sizes need 7 days of
-history, and the runway 14. The report lists its assumptions, and the hosts that are missing.
-
-It adds which hosts could be powered off in the coming week, as "headroom capacity" does.` + agentlessHelp,
+history, and are provisional before 30. The runway needs 14 days.` + agentlessHelp,
 		Example: "  headroom report --since 7d\n  headroom report --html > report.html",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -77,7 +77,7 @@ It adds which hosts could be powered off in the coming week, as "headroom capaci
 				return ui.WriteReportWithCapacity(c.out, &r, &capacity, advice)
 			}
 			return c.printResult(reportAnswer{r, capacity.Surplus, capacity.Runway}, func(w *tabwriter.Writer) {
-				writeReport(w, historytext.NewReportWithCapacity(&r, &capacity, reportRows), advice)
+				c.writeReport(w, historytext.NewReportWithCapacity(&r, &capacity, reportRows), advice)
 			})
 		},
 	}
@@ -102,7 +102,7 @@ func (c *reportCmd) reportWithoutAgents(cmd *cobra.Command) error {
 		Capacity  api.Capacity       `json:"capacity"`
 		Agentless agentless.Findings `json:"agentless"`
 	}{reportAnswer{r.Report, r.Capacity.Surplus, r.Capacity.Runway}, r.Capacity, r.Findings}
-	return c.printResult(answer, func(w *tabwriter.Writer) { writeReport(w, historytext.NewAgentlessReport(r, reportRows), advice) })
+	return c.printResult(answer, func(w *tabwriter.Writer) { c.writeReport(w, historytext.NewAgentlessReport(r, reportRows), advice) })
 }
 
 // adviseOnSurplus says which hosts could be off, or why that is not known. err is that of asking for the capacity.
@@ -121,19 +121,25 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 	return append(c.ExplainSurplus(idleWatts), c.Explain()...)
 }
 
-func writeReport(w *tabwriter.Writer, report historytext.Report, advice []string) {
+func (c *reportCmd) writeReport(w *tabwriter.Writer, report historytext.Report, spareHosts []string) {
 	cli.WriteRow(w, report.Title+"\n")
-	writeLines(w, append(report.Findings, advice...))
+	writeLines(w, report.ListLines())
 	writeTables(w, report.Tables...)
-	writeLimits(w, report.Limits, report.NextStep)
+	writeSection(w, "Notes", report.Notes)
+
+	if c.verbose || c.idleWatts > 0 {
+		writeSection(w, "Spare hosts", spareHosts)
+	}
+	if c.verbose {
+		writeSection(w, "Details", report.Findings)
+		writeSection(w, "Assumptions and limits", report.Limits)
+	} else {
+		cli.WriteRow(w, "\n-v adds details, spare hosts and assumptions.")
+	}
 }
 
-func writeLimits(w *tabwriter.Writer, limits []string, nextStep string) {
-	cli.WriteRow(w, "\nAssumptions and limits:")
-	for _, text := range limits {
-		cli.WriteRow(w, "  "+text)
-	}
-	if nextStep != "" {
-		cli.WriteRow(w, "\nNext step: "+nextStep)
+func writeSection(w io.Writer, title string, sentences []string) {
+	if len(sentences) > 0 {
+		cli.WriteRow(w, "\n"+title+":\n  "+strings.Join(sentences, "\n  "))
 	}
 }

@@ -39,8 +39,8 @@ func TestRulesAreWrittenAndChecked(t *testing.T) {
 func TestVMsAndHostsAreFoundAsPeopleNameThem(t *testing.T) {
 	t.Parallel()
 	clitest.CheckCommands(t, startTwoHosts(t), []clitest.CommandCase{
-		{Command: "forecast WEB1", Code: cli.ExitOK, Says: "VM: web1"},
-		{Command: "forecast db2.example.com", Code: cli.ExitOK, Says: "VM: db2"},
+		{Command: "forecast -v WEB1", Code: cli.ExitOK, Says: "VM: web1"},
+		{Command: "forecast -v db2.example.com", Code: cli.ExitOK, Says: "VM: db2"},
 		{Command: "forecast wbe1", Code: cli.ExitNotFound, Says: "did you mean web1?"},
 		{Command: "vms --all", Code: cli.ExitOK, Says: "hv2 db2 running"},
 		{Command: "migrate DB2 hv1", Code: cli.ExitNotFound, Says: "it runs on hv2; run this command there"},

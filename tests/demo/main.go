@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -95,7 +94,7 @@ func (r *runner) runAll(ctx context.Context, results *[]runResult) error {
 // ends it.
 func (r *runner) openDisplay(stop func(), plain bool) (end func()) {
 	if plain {
-		p := &plainScreen{out: os.Stdout, seen: map[string]bool{}}
+		p := &plainScreen{out: os.Stdout}
 		r.display = p.printSnapshot
 		return func() {}
 	}
@@ -115,23 +114,20 @@ func (r *runner) openDisplay(stop func(), plain bool) (end func()) {
 	}
 }
 
-// detailPattern matches what plainScreen ignores when it compares decisions: numbers, and the remarks after the reason.
-var detailPattern = regexp.MustCompile(`[0-9.]+|(;| \().*`)
-
-// plainScreen prints changes, and the state of the hosts every five seconds.
+// plainScreen prints the story, and the load of the hosts every 20 seconds.
 type plainScreen struct {
 	out   io.Writer
 	last  time.Time
 	step  string
 	title string
 	link  string
-	seen  map[string]bool // the events and decisions of this run
+	told  int // lines of the story of this run
 }
 
 func (p *plainScreen) printSnapshot(s snapshot) {
 	if s.title != p.title {
 		p.title = s.title
-		clear(p.seen)
+		p.told = 0
 		fmt.Fprintln(p.out, "==", s.title)
 	}
 	if s.link != p.link {
@@ -142,33 +138,17 @@ func (p *plainScreen) printSnapshot(s snapshot) {
 		p.step = s.step
 		fmt.Fprintln(p.out, "  ", s.step)
 	}
-	for _, e := range s.events {
-		if !p.seen[e] {
-			p.seen[e] = true
-			fmt.Fprintln(p.out, "    ", e)
-		}
+	for ; p.told < len(s.story); p.told++ {
+		fmt.Fprintln(p.out, " ", s.story[p.told])
 	}
-	for _, h := range s.hosts {
-		if key := h.name + detailPattern.ReplaceAllString(h.decision, ""); h.decision != "" && !p.seen[key] {
-			p.seen[key] = true
-			fmt.Fprintf(p.out, "  %4.0f s  %s decides: %s\n", s.elapsed.Seconds(), h.name, h.decision)
-		}
-	}
-	if s.elapsed == 0 || time.Since(p.last) < 5*time.Second {
+
+	if s.elapsed == 0 || time.Since(p.last) < 20*time.Second {
 		return
 	}
 	p.last = time.Now()
 	var hosts []string
 	for _, h := range s.hosts {
-		text := fmt.Sprintf("%s %.2f/%.2f cores", h.name, h.host.DemandCores, h.host.CPUCores)
-		if h.host.ContentionInS != nil {
-			text += fmt.Sprintf(" contention in %.0f s (p=%.2f)", *h.host.ContentionInS, h.host.ContentionProbability)
-		}
-		var names []string
-		for _, v := range h.vms {
-			names = append(names, v.Name)
-		}
-		hosts = append(hosts, text+" ["+strings.Join(names, " ")+"]")
+		hosts = append(hosts, fmt.Sprintf("%s %.0f %%", h.name, 100*h.host.DemandCores/max(0.01, h.host.CPUCores)))
 	}
-	fmt.Fprintf(p.out, "  %4.0f s  lost %.2f  %s\n", s.elapsed.Seconds(), s.lost, strings.Join(hosts, "   "))
+	fmt.Fprintf(p.out, "  %4.0f s  CPU demand: %s. Work lost so far: %.1f core-seconds.\n", s.elapsed.Seconds(), strings.Join(hosts, ", "), s.lost)
 }

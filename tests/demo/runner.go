@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -41,8 +40,6 @@ type agentClient interface {
 	VMs(ctx context.Context) ([]api.VM, error)
 	Slots(ctx context.Context) ([]api.Slot, error)
 	Migrations(ctx context.Context, q api.Query) ([]api.Migration, error)
-	Decisions(ctx context.Context, q api.Query) ([]api.Decision, error)
-	Events(ctx context.Context, after string, fn func(api.Event) error) (last string, err error)
 }
 
 // guestWork is the work that a VM reports, in core-seconds.
@@ -54,24 +51,22 @@ type guestWork struct {
 
 // snapshot is what the screen shows at one time.
 type snapshot struct {
-	title      string
-	link       string // to the page of headroom ui
-	simulated  bool
-	step       string
-	elapsed    time.Duration
-	hosts      []hostSnapshot
-	lost       float64
-	events     []string
-	migrations []api.Migration
+	title     string
+	link      string // to the page of headroom ui
+	simulated bool
+	step      string
+	elapsed   time.Duration
+	hosts     []hostSnapshot
+	lost      float64
+	story     []string
 }
 
 type hostSnapshot struct {
-	host     api.Host
-	name     string
-	problem  string // why the agent does not answer
-	vms      []api.VM
-	slots    []api.Slot
-	decision string // action and reason of the latest decision
+	host    api.Host
+	name    string
+	problem string // why the agent does not answer
+	vms     []api.VM
+	slots   []api.Slot
 }
 
 // runner runs the scenario on a testbed and shows snapshots.
@@ -81,12 +76,10 @@ type runner struct {
 	display   func(snapshot)
 	stopWebUI func() // nil until the first agents run
 
-	mu     sync.Mutex
-	now    snapshot // guarded by mu
-	events []string // guarded by mu
+	mu       sync.Mutex
+	now      snapshot  // guarded by mu
+	narrator *narrator // guarded by mu
 }
-
-const eventLines = 8
 
 func (r *runner) showStep(text string) {
 	r.mu.Lock()
@@ -106,7 +99,7 @@ func (r *runner) showLink(link string) {
 func (r *runner) runScenario(ctx context.Context, t demoRun) (f runResult, err error) {
 	r.mu.Lock()
 	r.now = snapshot{title: t.title, link: r.now.link, simulated: r.testbed.isSimulated()}
-	r.events = nil
+	r.narrator = newNarrator()
 	r.mu.Unlock()
 	defer func() { err = errors.Join(err, r.testbed.stopRun()) }()
 	if err := r.testbed.startRun(ctx, t.mode, r.showStep); err != nil {
@@ -161,15 +154,6 @@ func (r *runner) runQueueWait(ctx context.Context) (float64, error) {
 func (r *runner) watchRun(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, runDuration)
 	defer cancel()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	for _, a := range r.testbed.agentClients() {
-		wg.Go(func() {
-			// The stream ends with ctx. If an agent fails, refresh shows it.
-			_, _ = a.Events(ctx, "", func(ev api.Event) error { r.addEvent(ev); return nil })
-		})
-	}
 	begun := time.Now()
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
@@ -186,24 +170,6 @@ func (r *runner) watchRun(ctx context.Context) error {
 	}
 }
 
-// addEvent adds an event to the screen. Every host sends the announcements of the
-// cluster, so it skips an event that is already there.
-func (r *runner) addEvent(ev api.Event) {
-	switch ev.Kind {
-	case "domain", "member-join", "member-update":
-		return
-	}
-	line := fmt.Sprintf("%s  %s", ev.At.Local().Format("15:04:05"), strings.TrimSpace(ev.Host+" "+ev.Kind+": "+ev.Text))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if slices.Contains(r.events, line) {
-		return
-	}
-	if r.events = append(r.events, line); len(r.events) > eventLines {
-		r.events = r.events[1:]
-	}
-}
-
 // refresh asks all agents and shows a new snapshot.
 func (r *runner) refresh(ctx context.Context, elapsed time.Duration) {
 	var hosts []hostSnapshot
@@ -217,13 +183,6 @@ func (r *runner) refresh(ctx context.Context, elapsed time.Duration) {
 		}
 		if err == nil {
 			h.slots, err = a.Slots(ctx)
-		}
-		var decisions []api.Decision
-		if err == nil {
-			decisions, err = a.Decisions(ctx, api.Query{Limit: 1})
-		}
-		for _, x := range decisions {
-			h.decision = x.Action + ": " + x.Reason
 		}
 		var list []api.Migration
 		if err == nil {
@@ -249,8 +208,8 @@ func (r *runner) refresh(ctx context.Context, elapsed time.Duration) {
 		}
 	}
 	r.mu.Lock()
-	r.now.hosts, r.now.migrations, r.now.elapsed, r.now.lost = hosts, migrations, elapsed, lost
-	r.now.events, r.now.step = slices.Clone(r.events), ""
+	r.now.hosts, r.now.elapsed, r.now.lost = hosts, elapsed, lost
+	r.now.story, r.now.step = r.narrator.continueStory(&r.now, migrations), ""
 	s := r.now
 	r.mu.Unlock()
 	r.display(s)

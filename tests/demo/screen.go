@@ -70,18 +70,16 @@ func renderSnapshot(s snapshot) string {
 		boxes[i] = boxStyle.Width(40).Render(hostBox(h))
 	}
 	b.WriteString(lipgloss.JoinHorizontal(lipgloss.Top, boxes...) + "\n")
-	for _, m := range s.migrations {
-		b.WriteString(migrationLine(m) + "\n")
-	}
-	for _, e := range s.events {
-		b.WriteString(dimStyle.Render(truncate(e, 118)) + "\n")
+	const shownLines = 8
+	for _, line := range s.story[max(0, len(s.story)-shownLines):] {
+		b.WriteString(lipgloss.Wrap(line, 118, "") + "\n")
 	}
 	return b.String()
 }
 
 func lossText(lost float64) string {
 	text := fmt.Sprintf("%.2f core-seconds", lost)
-	if lost > 1 {
+	if lost > noticeableLoss {
 		return hotStyle.Render(text)
 	}
 	return goodStyle.Render(text)
@@ -111,7 +109,6 @@ func hostBox(h hostSnapshot) string {
 		}
 		b.WriteString(line + "\n")
 	}
-	b.WriteString(dimStyle.Render(truncate(h.decision, 72)))
 	return strings.TrimRight(b.String(), "\n")
 }
 
@@ -128,18 +125,6 @@ func slotText(slots []api.Slot) string {
 		parts[i] = fmt.Sprintf("%s %d", s.Class, s.Free)
 	}
 	return strings.Join(parts, ", ")
-}
-
-func migrationLine(m api.Migration) string {
-	text := fmt.Sprintf("move %s: %s -> %s  %s", m.VMName, m.From, m.To, m.Phase)
-	if m.Outcome != "" {
-		text = fmt.Sprintf("move %s: %s -> %s  %s", m.VMName, m.From, m.To, m.Outcome)
-	}
-	if m.LeadS != nil && m.CopyS != nil && m.BlackoutMS != nil {
-		text += fmt.Sprintf("  copy %.1f s, downtime %.0f ms, %.1f s before the expected contention", *m.CopyS, *m.BlackoutMS, *m.LeadS)
-		return goodStyle.Render(text)
-	}
-	return warnStyle.Render(text)
 }
 
 // drawBar draws the share v/whole as a bar of width characters.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/tests/internal/story"
 	"headroom/tests/simcluster"
 )
 
@@ -68,12 +69,12 @@ func hasArrived(ctx context.Context, c *simcluster.Cluster, id string) bool {
 type watcher struct {
 	out         io.Writer
 	hosts       []*simcluster.Host
-	unreachable map[string]bool   // hosts that do not answer
-	printed     map[string]string // the last state that was printed of a migration
+	unreachable map[string]bool // hosts that do not answer
+	teller      story.Teller
 }
 
 func newWatcher(out io.Writer, hosts []*simcluster.Host) *watcher {
-	return &watcher{out: out, hosts: hosts, unreachable: map[string]bool{}, printed: map[string]string{}}
+	return &watcher{out: out, hosts: hosts, unreachable: map[string]bool{}, teller: story.Teller{}}
 }
 
 func (w *watcher) printLine(format string, args ...any) {
@@ -101,39 +102,7 @@ func (w *watcher) update(ctx context.Context) {
 
 // printMigration prints the begin and the end of a migration, each of them once.
 func (w *watcher) printMigration(m *api.Migration) {
-	id, state := m.VM+fmt.Sprint(m.Attempt), "begun"
-	if m.Ended != nil {
-		state = "ended"
+	for _, sentence := range w.teller.TellMigration(m) {
+		w.printLine("%s", sentence)
 	}
-	before := w.printed[id]
-	awaitsDecision := m.DecisionID != "" && m.Summary == "" && m.Ended == nil // it is recorded a moment later
-	if before == state || awaitsDecision {
-		return
-	}
-	w.printed[id] = state
-	if before == "" {
-		w.printLine("%s", startText(m))
-	}
-	if state == "ended" {
-		w.printLine("%s", endText(m))
-	}
-}
-
-func startText(m *api.Migration) string {
-	text := fmt.Sprintf("%s migrates from %s to %s", m.VMName, m.From, m.To)
-	if m.Summary == "" {
-		return fmt.Sprintf("%s (%s).", text, m.Purpose)
-	}
-	return text + ", because " + m.Summary + "."
-}
-
-func endText(m *api.Migration) string {
-	if m.Outcome != "moved" {
-		return fmt.Sprintf("%s stays on %s: %s.", m.VMName, m.From, m.Reason)
-	}
-	text := fmt.Sprintf("%s runs on %s now.", m.VMName, m.To)
-	if m.CopyS != nil && m.BlackoutMS != nil {
-		text += fmt.Sprintf(" The copy took %.0f s, with %.0f ms of downtime.", *m.CopyS, *m.BlackoutMS)
-	}
-	return text
 }

@@ -64,7 +64,7 @@ var migrationSituations = []Situation{
 	{Name: "history is imported", guest: func(g *guest) { g.meanCPU = 0.25 }, prepare: hasNeighbour(func(g *guest) { g.meanCPU = 0.5 }),
 		play: inOrder(retryStep(expectOutput("h0", "status -v", "forecast for 2 of 2 VMs")),
 			expectOutput("h0", "simulate --cluster", "(?s)2 VMs on 3 hosts.*<nil>"),
-			expectOutput("h0", "report", "(?s)VMs of h0 that have imported history peaked at [0-9.]+ of .*<nil>"))},
+			expectOutput("h0", "report -v", "(?s)VMs of h0 that have imported history peaked at [0-9.]+ of .*<nil>"))},
 	{Name: "an external migration is counted, and the history follows", guest: func(g *guest) { g.meanCPU = 0.25 }, home: "h2",
 		play: inOrder(retryStep(expectOutput("h0", "status -v", "forecast for 1 of 1 VMs")),
 			changeState(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),

@@ -64,7 +64,7 @@ var safetySituations = []Situation{
 		},
 		play: inOrder(
 			retryStep(expectOutput("h1", "health", "(?s)pool nas is 95 % full.*pool local-lvm is 95 % full.*thin pool local-lvm is 93 % full")),
-			retryStep(expectOutput("h1", "capacity", `LOW\nnas +.shared.*\nold-nas .*unknown .no answer.*\n(local-lvm .*yes\n){6}\n`)),
+			retryStep(expectOutput("h1", "capacity -v", `LOW\nnas +.shared.*\nold-nas .*unknown .no answer.*\n(local-lvm .*yes\n){6}\n`)),
 		),
 	},
 	{Name: "a drained node is only empty while the API says so", home: "h1", requests: 1, play: inOrder(

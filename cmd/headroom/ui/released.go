@@ -43,7 +43,8 @@ type ReportedMove struct {
 // NewReportStory returns the sentences of a report. At most so many moves are listed.
 func NewReportStory(r *api.ClusterReport, migrations int) ReportStory {
 	report := historytext.NewReport(r, migrations)
-	s := ReportStory{Title: report.Title, Findings: report.Findings, Unknown: report.Limits}
+	s := ReportStory{Title: report.Title, Unknown: slices.Concat(report.Notes, report.Limits),
+		Findings: slices.Concat(report.Benefit, report.Risks, report.ListSteps(), report.Findings)}
 	for _, h := range r.Hosts {
 		if h.Report == nil {
 			continue

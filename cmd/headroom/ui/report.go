@@ -6,7 +6,6 @@ import (
 	"html/template"
 	"io"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -29,19 +28,7 @@ const (
 )
 
 func newReportBody(r *api.ClusterReport, capacity *api.Capacity) reportBody {
-	if len(capacity.Hosts) > 0 { // the summary has a newer verdict on N+1
-		r = new(*r)
-		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p api.HealthProblem) bool { return p.Code == "n_plus_1_lost" })
-	}
-	return joinSummary(historytext.NewReportWithCapacity(r, capacity, reportPageRows), newReportSummary(r, capacity))
-}
-
-// joinSummary removes the findings that the summary shows.
-func joinSummary(report historytext.Report, summary reportSummary) reportBody {
-	body := reportBody{Report: report, Summary: summary}
-	inSummary := slices.Concat(body.Benefit, body.Risks, summary.Runway.Sentences, []string{summary.Failover})
-	body.Findings = slices.DeleteFunc(body.Findings, func(finding string) bool { return slices.Contains(inSummary, finding) })
-	return body
+	return reportBody{Report: historytext.NewReportWithCapacity(r, capacity, reportPageRows), Summary: newReportSummary(r, capacity)}
 }
 
 // WriteReport writes a report as one HTML file that needs no other, for reading and for
@@ -60,7 +47,8 @@ func WriteReportWithCapacity(w io.Writer, r *api.ClusterReport, capacity *api.Ca
 
 // WriteAgentlessReport is WriteReportWithCapacity for an assessment without agents, whose type is internal.
 func WriteAgentlessReport(w io.Writer, r *agentless.Result, advice []string) error {
-	return writeReportFile(w, joinSummary(historytext.NewAgentlessReport(r, reportPageRows), newReportSummary(&r.Report, &r.Capacity)), advice)
+	body := reportBody{Report: historytext.NewAgentlessReport(r, reportPageRows), Summary: newReportSummary(&r.Report, &r.Capacity)}
+	return writeReportFile(w, body, advice)
 }
 
 func writeReportFile(w io.Writer, body reportBody, advice []string) error {

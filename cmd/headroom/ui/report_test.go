@@ -100,19 +100,17 @@ func TestRunwayChartMeetsTheLimitAtItsDate(t *testing.T) {
 func TestReportOpensWithSummary(t *testing.T) {
 	report := testReport()
 	report.Assessment = &api.Assessment{Advice: []api.Advice{{State: api.AdviceStanding}}, Trend: &api.MemoryTrend{},
-		Benefit: &api.Benefit{WithoutCS: 8000, WithCS: 2000, SavedCS: 6000}}
+		Benefit: &api.Benefit{WithoutCS: 8000, WithCS: 2000, SavedCS: 6000}, Balance: []api.HostBalance{{IsSimulated: true}}}
 	var out strings.Builder
 	if err := WriteReportWithCapacity(&out, report, newGrowingCapacity(), nil); err != nil {
 		t.Fatal(err)
 	}
 	summary, details, _ := strings.Cut(out.String(), "</section>")
-	for _, want := range []string{"saved an estimated", `<rect width="25%"`, "failure of hv1", "memory runs out", "Data of 1 host is missing"} {
+	for _, want := range []string{"saved an estimated", "<td>at least 85 core-minutes", "<td>an estimated 3.1 core-hours", "simulated hosts",
+		"headroom approve", "failure of hv1", "memory runs out", "Data of 1 host is missing"} {
 		if !strings.Contains(summary, want) {
 			t.Errorf("the summary lacks %q", want)
 		}
-	}
-	if strings.Contains(summary, "headroom approve") || !strings.Contains(details, "headroom approve") {
-		t.Error("commands belong in the details")
 	}
 	if strings.Contains(details, "Allocated memory is") {
 		t.Error("the report has a memory trend beside the runway")

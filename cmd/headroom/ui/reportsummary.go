@@ -11,9 +11,8 @@ import (
 
 const summaryBars = 5
 
-// reportSummary has what the first page of a report adds to its findings. It is for managers, and has no commands.
+// reportSummary has the charts of the first page of a report.
 type reportSummary struct {
-	Failover     string
 	MissingHosts int
 	Waits        []barChart
 	Failures     barChart
@@ -26,35 +25,42 @@ type barChart struct {
 }
 
 func newReportSummary(r *api.ClusterReport, capacity *api.Capacity) reportSummary {
-	s := reportSummary{Failover: "N+1 unknown: the capacity could not be checked.", Runway: newRunwayView(capacity), Failures: drawFailures(capacity.Hosts)}
-	if len(capacity.Hosts) > 0 {
-		s.Failover = capacity.Summary()
-	}
+	s := reportSummary{Runway: newRunwayView(capacity), Failures: drawFailures(capacity.Hosts)}
+	s.Runway.Sentences = nil // the overview has them
+	measured := 0.0
 	for _, h := range r.Hosts {
 		if h.Report == nil {
 			s.MissingHosts++
+		} else {
+			measured += h.Report.ContentionCS
 		}
 	}
-	if a := r.Assessment; a != nil {
-		s.Waits = []barChart{drawBenefit(a.Benefit, "the migrations"), drawBenefit(a.PlanBenefit, "the plan")}
+
+	a := cmp.Or(r.Assessment, &api.Assessment{})
+	if historytext.IsClear(a.Benefit) {
+		s.Waits = append(s.Waits, drawWaits(measured, a.Benefit.SavedCS, "without the migrations"))
+	}
+	if historytext.IsClear(a.PlanBenefit) {
+		s.Waits = append(s.Waits, drawWaits(measured, -a.PlanBenefit.SavedCS, "with the plan"))
 	}
 	return s
 }
 
-// drawBenefit has no bars if the difference is negligible.
-func drawBenefit(b *api.Benefit, change string) barChart {
-	if !historytext.IsClear(b) {
+// drawWaits adds an estimated difference to the wait that the text names. That is a lower bound, so a saving can exceed it.
+func drawWaits(measured, difference float64, alternative string) barChart {
+	other := max(0, measured+difference)
+	newBar := func(name, qualifier string, wait float64) gauge {
+		return gauge{Name: name, Text: qualifier + display.CoreTime(wait), Percent: tenth(100 * wait / max(1, measured, other))}
+	}
+	if other == 0 {
 		return barChart{}
 	}
-	newBar := func(name string, wait float64) gauge {
-		return gauge{Name: name, Text: display.CoreTime(wait), Percent: tenth(100 * wait / max(b.WithoutCS, b.WithCS))}
-	}
-	return barChart{"Estimated CPU wait", []gauge{newBar("without "+change, b.WithoutCS), newBar("with "+change, b.WithCS)}}
+	return barChart{"CPU wait", []gauge{newBar("as it ran", "at least ", measured), newBar(alternative, "an estimated ", other)}}
 }
 
 // drawFailures shows the hosts whose failure would be worst.
 func drawFailures(losses []api.Loss) barChart {
-	chart := barChart{Title: "Load on the remaining hosts, in the worst failures"}
+	chart := barChart{Title: "Calculated load on the remaining hosts, in the worst failures"}
 	for _, l := range losses {
 		bar := gauge{Name: "without " + l.Name, IsContended: !l.Fits}
 		switch {

@@ -78,7 +78,7 @@ func drawRunway(t api.RunwayTrend, now time.Time, horizonDays int) runwayChart {
 	}
 	chart.Trend = p.line([][]point{{{now, t.Level}, end}})
 	chart.Limit = p.line([][]point{{{p.From, t.Limit}, {p.To, t.Limit}}})
-	if !t.EarliestAt.IsZero() {
+	if !t.EarliestAt.IsZero() && t.Resource != api.ResourceStorage {
 		chart.Range = new(frame.newBand(t.EarliestAt, cmp.Or(t.LatestAt, p.To), ""))
 	}
 	return chart

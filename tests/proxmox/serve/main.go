@@ -26,11 +26,21 @@ func main() {
 	addList(&s.Without, "without", "`privileges` that the token lacks")
 	addList(&s.Offline, "offline", "`nodes` that are offline")
 	addList(&s.Unreachable, "unreachable", "`nodes` whose pveproxy is down")
+	recorded := flag.String("snapshot", "", "serve the recorded replies in this `file` in place of the mock")
 	flag.Parse()
 	if s.Nodes < 1 || s.Version != 8 && s.Version != 9 {
 		log.Fatal("give at least one node, and version 8 or 9")
 	}
-	server, err := s.Serve(*dir)
+
+	serve := s.Serve
+	if *recorded != "" {
+		snapshot, err := proxmox.ReadSnapshot(*recorded)
+		if err != nil {
+			log.Fatal(err)
+		}
+		serve = snapshot.Serve
+	}
+	server, err := serve(*dir)
 	if err != nil {
 		log.Fatal(err)
 	}

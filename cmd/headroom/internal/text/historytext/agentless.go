@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/agentless"
 	"headroom/internal/storagetext"
@@ -15,22 +16,14 @@ import (
 // NewAgentlessReport describes an assessment without agents. Each list has at most so many rows.
 func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	a, found := r.Report.Assessment, &r.Findings
-	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Report.Name, display.Period(r.Report.From, r.Report.At)), NextStep: DescribeNextStep(found)}
-	out.Findings = slices.Concat(DescribeMissing(r.Capacity.Silent), r.Capacity.ExplainQuorum(), ListDoubts(found))
-	out.addScarcest(a.Balance)
-	out.addLowStorage(r.Capacity.Storage)
-	out.Risks = slices.Clone(out.Findings)
+	out := Report{Title: formatTitle(&r.Report, a), Overview: NewAgentlessOverview(r)}
+	out.addSaturation(a.Balance)
 	out.addBalancing(a)
-	out.Benefit = slices.Clone(out.Findings[len(out.Risks):])
-	out.Findings = slices.Concat([]string{r.Capacity.Summary()}, out.Risks, r.Capacity.Runway.Explain(), out.Benefit)
 	out.addSizes(a)
-	if a.SizedVMs > 0 && len(a.Oversized) == 0 {
-		out.addFinding("No VM is clearly oversized.")
-	}
 	out.addMobility(found)
-	out.Limits = append(ListAgentlessLimits(found), out.Limits...)
+	out.Limits = append(ListAgentlessLimits(found), r.Capacity.Runway.ExplainBasis()...)
 	if young := r.Capacity.YoungVMs + r.Capacity.YoungContainers; young > 0 {
-		out.Limits = append(out.Limits, fmt.Sprintf("Guests with less than a week of statistics: %d. N+1 may miss their peaks.", young))
+		out.Notes = append(out.Notes, fmt.Sprintf("Guests with less than a week of statistics: %d. N+1 may miss their peaks.", young))
 	}
 	out.Tables = []Table{tabulateAssessedHosts(r)}
 	var plan Plan
@@ -40,16 +33,32 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 		plan.Steps.Note = "Gain and cost are in core-seconds. Times assume copies at 500 MB/s, or at the cluster's limit. " +
 			"How fast the VMs change their memory is unknown, so a busy one takes longer, with more downtime."
 	}
-	oversized := tabulateOversized(a.Oversized)
-	oversized.Note = explainSuggestion("a month")
-	_, _, growing := a.ListGuests()
-	for _, t := range []Table{tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage),
-		oversized, tabulateGrowing(growing), plan.Steps} {
-		t.limitRows(rows)
-		out.Tables = append(out.Tables, t)
-	}
+
+	out.addTables(rows, tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage))
+	out.addTables(rows, tabulateSizes(a, "a month")...)
+	out.addTables(rows, plan.Steps)
 	out.Tables = append(out.Tables, plan.Hosts)
 	return out
+}
+
+// NewAgentlessOverview ends with the step from an assessment to agents.
+func NewAgentlessOverview(r *agentless.Result) Overview {
+	o := NewOverview(&r.Capacity, &r.Findings)
+	o.addStep(urgentNever, adviseInstallation(&r.Findings))
+	return o
+}
+
+func (r *Report) addSaturation(hosts []api.HostBalance) {
+	const saturated = 0.9
+	var full []string
+	for _, h := range hosts {
+		if h.PeakCPUUse != nil && *h.PeakCPUUse >= saturated {
+			full = append(full, h.Host+" ("+display.Percent(*h.PeakCPUUse)+")")
+		}
+	}
+	if len(full) > 0 {
+		r.addRisk("The statistics show saturated CPUs on %s.", names.ListFew(full))
+	}
 }
 
 // ListDoubts returns the sentences that qualify the N+1 verdict of an assessment.
@@ -64,7 +73,7 @@ func ListDoubts(f *agentless.Findings) (sentences []string) {
 
 // ListAgentlessLimits says what an assessment rests on, and what only agents can measure.
 func ListAgentlessLimits(f *agentless.Findings) []string {
-	limits := []string{fmt.Sprintf("No agent took part. This rests on the configuration and at most a month of statistics of %s (%s).",
+	limits := []string{fmt.Sprintf("No agent took part. This rests on the configuration and the statistics of %s (%s).",
 		f.Platform, display.Guests(f.VMs, f.Containers))}
 	for _, u := range f.Unknowns {
 		if !u.AffectsFailover {
@@ -80,14 +89,12 @@ func ListAgentlessLimits(f *agentless.Findings) []string {
 // plainHostName needs no quotes in a shell.
 var plainHostName = regexp.MustCompile(`^\w[\w.-]*$`)
 
-// DescribeNextStep says how to get from an assessment to agents.
-func DescribeNextStep(f *agentless.Findings) string {
+func adviseInstallation(f *agentless.Findings) string {
 	targets := "root@" + strings.Join(f.Hosts, " root@")
 	if slices.ContainsFunc(f.Hosts, func(name string) bool { return !plainHostName.MatchString(name) }) {
 		targets = "HOST..."
 	}
-	return "Build and install the package as in docs/guide/install.md, and run `headroom install " + targets + "`. " +
-		"The agents measure and advise, and migrate nothing until you allow it."
+	return "To measure contention, install agents, which only advise at first: `headroom install " + targets + "` (docs/guide/install.md)."
 }
 
 // DescribeSpareHosts leaves out the reason for each host, if none is spare.
@@ -99,64 +106,30 @@ func DescribeSpareHosts(c *api.Capacity, idleWatts float64) []string {
 	return sentences
 }
 
-func (r *Report) addLowStorage(pools []api.StoragePool) {
-	const maxListed = 3
-	var low []string
-	for _, pool := range pools {
-		name := pool.Name
-		if pool.Host != "" {
-			name += " on " + pool.Host
-		}
-		if pool.Data.IsLow {
-			low = append(low, "Storage "+name+" "+storagetext.DescribeSpace(&pool.Data)+".")
-		}
-		if pool.Metadata != nil && pool.Metadata.IsLow {
-			low = append(low, "The metadata of storage "+name+" "+storagetext.DescribeSpace(pool.Metadata)+".")
-		}
-		if pool.Unknown == api.SpaceNoAnswer {
-			low = append(low, "Storage "+name+" is not active, or does not answer.")
-		}
-	}
-	r.Findings = append(r.Findings, low[:min(len(low), maxListed)]...)
-	if len(low) > maxListed {
-		r.addFinding("Further storage problems: %d.", len(low)-maxListed)
-	}
-	if len(low) == 0 && slices.ContainsFunc(pools, func(p api.StoragePool) bool { return p.Unknown == "" }) {
-		r.addFinding("No storage for guests reports that it is running out of space.")
-	}
-}
-
-// addBalancing says what the plan would have changed in the period.
+// addBalancing says what the plan would change.
 func (r *Report) addBalancing(a *api.Assessment) {
 	switch {
 	case a.Plan == nil:
-		r.addFinding("The effect of balancing is unknown: %s.", a.PlanProblem)
+		r.addGain("The effect of balancing is unknown: %s.", a.PlanProblem)
 		return
 	case len(a.Plan.Missing) > 0:
-		r.addFinding("The effect of balancing is only known for %d of %d hosts.", len(a.Plan.Hosts), len(a.Plan.Hosts)+len(a.Plan.Missing))
+		r.addGain("The effect of balancing is only known for %d of %d hosts.", len(a.Plan.Hosts), len(a.Plan.Hosts)+len(a.Plan.Missing))
 	case a.Plan.IsTruncated:
-		r.addFinding("The search for migrations has reached its limit, so there may be more.")
+		r.addGain("The search for migrations has reached its limit, so there may be more.")
 	case len(a.Plan.Steps) == 0:
-		r.addFinding("Balancing would change nothing at present: no possible migration is worth its cost.")
+		r.addGain("Balancing would change nothing at present: no possible migration is worth its cost.")
 	}
 	if len(a.Plan.Steps) == 0 {
 		return
 	}
-	r.addFinding("Balancing would migrate %s, and take %s.", display.Count(len(a.Advice), "VM"), describeFullest(a.Plan.Hosts))
+	r.addGain("Balancing would migrate %s, and take %s.", display.Count(len(a.Advice), "VM"), describeFullest(a.Plan.Hosts))
 	if slices.ContainsFunc(a.Plan.Steps, func(s api.PlanStep) bool { return s.Move.Repair != "" }) {
-		r.addFinding("These migrations would restore N+1.")
+		r.addGain("These migrations would restore N+1.")
 	}
 	if a.Plan.LosesFailover != "" {
-		r.addFinding("%s.", a.Plan.LosesFailover)
+		r.addGain("%s.", a.Plan.LosesFailover)
 	}
-	switch b := a.PlanBenefit; {
-	case IsClear(b) && b.SavedCS > 0:
-		r.addFinding("That placement would have saved an estimated %s of CPU wait in this period.", display.CoreTime(b.SavedCS))
-	case IsClear(b):
-		r.addFinding("That placement would have added an estimated %s of CPU wait in this period.", display.CoreTime(-b.SavedCS))
-	case b != nil:
-		r.addFinding("The recorded means show no overload that this would have prevented, but they hide short peaks.")
-	}
+	r.addLimit("The statistics have no CPU wait, so no saving by migrations is estimated.")
 }
 
 func describeFullest(hosts []api.PlannedHost) string {
@@ -181,12 +154,16 @@ func (r *Report) addMobility(f *agentless.Findings) {
 	if f.Containers > 0 {
 		text += " Containers migrate only with a restart."
 	}
-	r.Findings = append(r.Findings, text)
+	if len(f.Immobile) > 0 {
+		r.Risks = append(r.Risks, text)
+	} else {
+		r.Findings = append(r.Findings, text)
+	}
 }
 
 func tabulateAssessedHosts(r *agentless.Result) Table {
-	t := Table{Title: "Hosts", Head: []string{"Host", "Guests", "Memory allocated", "Peak CPU", "If it fails"},
-		Note: "Peak CPU and the effect of balancing assume that each guest ran on its present host throughout."}
+	t := Table{Title: "Hosts", Head: slices.Concat([]string{"Host", "Guests"}, loadHead, []string{"If it fails"}),
+		Note: explainLoad("the node's summary", "average")}
 	for _, b := range r.Report.Assessment.Balance {
 		i := slices.IndexFunc(r.Capacity.Hosts, func(l api.Loss) bool { return l.Name == b.Host })
 		if i < 0 {
@@ -203,7 +180,8 @@ func tabulateAssessedHosts(r *agentless.Result) Table {
 		case len(loss.Homeless) > 0:
 			verdict = "no place for " + display.Count(len(loss.Homeless), "guest")
 		}
-		t.addRow("", b.Host, fmt.Sprint(loss.VMs+loss.Containers), display.Percent(b.Memory), display.IfKnown(b.PeakCPU, display.Percent), verdict)
+		load := listLoadCells(b.Host, r.Report.Assessment, &r.Capacity)
+		t.addRow("", slices.Concat([]string{b.Host, fmt.Sprint(loss.VMs + loss.Containers)}, load, []string{verdict})...)
 	}
 	return t
 }

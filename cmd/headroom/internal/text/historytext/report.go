@@ -23,15 +23,12 @@ const (
 // Report is an api.ClusterReport in words.
 type Report struct {
 	Title string
-	// Findings has the main one first.
-	Findings []string
-	// Benefit and Risks are those of the findings that a summary needs.
-	Benefit, Risks []string
-	Tables         []Table
-	// Limits are the assumptions, and what is missing.
-	Limits []string
-	// NextStep is only set without agents.
-	NextStep string
+	Overview
+	Tables []Table
+	// Notes say what the tables leave out.
+	Notes []string
+	// Findings and Limits change no decision: further details, and the assumptions.
+	Findings, Limits []string
 }
 
 // totals are the sums over the hosts that answered.
@@ -63,45 +60,62 @@ func NewReport(r *api.ClusterReport, rows int) Report {
 	return NewReportWithCapacity(r, &api.Capacity{}, rows)
 }
 
-// NewReportWithCapacity is NewReport with the risk to the quorum, and with the runway, if any, in place of the memory trend.
+// NewReportWithCapacity is NewReport with N+1, and with the runway, if any, in place of the memory trend.
 func NewReportWithCapacity(r *api.ClusterReport, capacity *api.Capacity, rows int) Report {
-	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Name, display.Period(r.From, r.At))}
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
+	out := Report{Title: formatTitle(r, a), Overview: NewOverview(capacity, nil)}
+	out.addProblems(r.Problems, capacity)
 	out.addBenefit(a, sums, r.At)
-	out.Benefit = slices.Clone(out.Findings)
-	out.addProblems(r.Problems)
-	out.Findings = append(out.Findings, capacity.ExplainQuorum()...)
-	out.addScarcest(a.Balance)
-	waited, slowed, growing := a.ListGuests()
+
+	waited, slowed, _ := a.ListGuests()
 	if len(slowed) > 0 {
 		worst := &slowed[0]
 		count := display.Guests(len(a.Slowed), len(slowed)-len(a.Slowed))
-		out.addFinding("%s lost time to contention, %s most (%s).", count, worst.Name, display.Loss(worst.Loss))
+		out.addRisk("%s lost time to contention, %s most (%s).", count, worst.Name, display.Loss(worst.Loss))
+		out.addStep(urgentContention, "See when "+worst.Name+" was slow with `headroom history VM`.")
 	}
 	out.addSlowStorages(a.SlowStorages)
-	out.Risks = slices.Clone(out.Findings[len(out.Benefit):])
-	planTables := out.addPlan(a)
+	for _, h := range r.Hosts {
+		out.addHost(&h, a)
+	}
+	out.Notes = append(out.Notes, DescribeMissing(a.Missing)...)
+
+	out.Tables = append([]Table{tabulateHosts(r, a, capacity)}, out.addPlan(a)...)
 	if r.Assessment == nil {
-		out.addFinding("headroom made %s, and advised %d.", display.Count(sums.moved, "migration"), sums.advised)
-		out.addLimit("The answering agent is of an earlier release. Upgrade it to see causes, benefit, sizes and trends.")
+		out.addGain("headroom made %s, and advised %d.", display.Count(sums.moved, "migration"), sums.advised)
+		out.Notes = append(out.Notes, "The answering agent is of an earlier release. Upgrade it to see causes, benefit, sizes and trends.")
 	} else {
 		out.addActivity(a)
 		out.addSizes(a)
 		out.addGrowth(capacity.Runway, a.Trend)
 	}
-	for _, h := range r.Hosts {
-		out.addHost(&h, a)
-	}
-	out.Limits = append(out.Limits, DescribeMissing(a.Missing)...)
 	out.addLimit("Time lost to memory and network is an estimate.")
-	out.Tables = append([]Table{tabulateHosts(r.Hosts, a)}, planTables...)
-	for _, t := range []Table{tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited),
-		tabulateOversized(a.Oversized), tabulateGrowing(growing)} {
-		if t.limitRows(rows); len(t.Rows) > 0 {
-			out.Tables = append(out.Tables, t)
+	out.addLimit("Unless the platform counts it as used, a suggested memory size leaves no extra space for the guest's page cache.")
+
+	out.addTables(rows, tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited))
+	out.addTables(rows, tabulateSizes(a, "90 days")...)
+	return out
+}
+
+func formatTitle(r *api.ClusterReport, a *api.Assessment) string {
+	name := r.Name
+	if slices.ContainsFunc(a.Balance, func(h api.HostBalance) bool { return h.IsSimulated }) {
+		name += " (simulated hosts)"
+	}
+	return fmt.Sprintf("Cluster %s, %s", name, display.Period(r.From, r.At))
+}
+
+func (r *Report) addTables(rows int, tables ...Table) {
+	for _, t := range tables {
+		t.limitRows(rows)
+		if len(t.Rows) > 0 {
+			r.Tables = append(r.Tables, t)
 		}
 	}
-	return out
+}
+
+func (r *Report) addGain(format string, args ...any) {
+	r.Benefit = append(r.Benefit, fmt.Sprintf(format, args...))
 }
 
 func (r *Report) addFinding(format string, args ...any) {
@@ -112,32 +126,25 @@ func (r *Report) addLimit(format string, args ...any) {
 	r.Limits = append(r.Limits, fmt.Sprintf(format, args...))
 }
 
-func (r *Report) addProblems(problems []api.HealthProblem) {
+// addProblems puts them before the other risks. It leaves out those of which the capacity check has newer news.
+func (r *Report) addProblems(problems []api.HealthProblem, c *api.Capacity) {
 	const maxListed = 5
-	for _, p := range problems[:min(len(problems), maxListed)] {
-		r.addFinding("Open problem (%s): %s.", p.Severity, display.DescribeProblem(p))
-	}
-	if more := len(problems) - maxListed; more > 0 {
-		r.addFinding("Further open problems: %d.", more)
-	}
-}
-
-// addScarcest gives the highest use of memory and of CPU on any host, the scarcer one first.
-func (r *Report) addScarcest(hosts []api.HostBalance) {
-	if len(hosts) == 0 {
+	problems = slices.DeleteFunc(slices.Clone(problems), func(p api.HealthProblem) bool {
+		return len(c.Hosts) > 0 && (p.Code == "n_plus_1_lost" || p.Code == "runway_short")
+	})
+	if len(problems) == 0 {
 		return
 	}
-	peakOf := func(h api.HostBalance) float64 { return *cmp.Or(h.PeakCPU, new(0.0)) }
-	fullest := slices.MaxFunc(hosts, func(a, b api.HostBalance) int { return cmp.Compare(a.Memory, b.Memory) })
-	busiest := slices.MaxFunc(hosts, func(a, b api.HostBalance) int { return cmp.Compare(peakOf(a), peakOf(b)) })
-	uses := []string{display.Percent(fullest.Memory) + " of the memory of " + fullest.Host + " is allocated"}
-	if busiest.PeakCPU != nil {
-		uses = append(uses, "CPU demand peaked at "+display.Percent(*busiest.PeakCPU)+" on "+busiest.Host)
+
+	var risks []string
+	for _, p := range problems[:min(len(problems), maxListed)] {
+		risks = append(risks, fmt.Sprintf("Open problem (%s): %s.", p.Severity, display.DescribeProblem(p)))
 	}
-	if peakOf(busiest) > fullest.Memory {
-		slices.Reverse(uses)
+	if len(problems) > maxListed {
+		risks = append(risks, fmt.Sprintf("Further open problems: %d.", len(problems)-maxListed))
 	}
-	r.addFinding("Highest load: %s.", strings.Join(uses, ", and "))
+	r.Risks = append(risks, r.Risks...)
+	r.addStep(urgentOutage, "Fix the open problems: `headroom health` has the remedies.")
 }
 
 // IsClear reports whether the difference between two estimates of CPU wait stands out from their error.
@@ -150,9 +157,9 @@ func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 	isClear := IsClear(a.Benefit)
 	switch {
 	case isClear && saved > 0:
-		r.addFinding("headroom's migrations saved an estimated %s of CPU wait.", display.CoreTime(saved))
+		r.addGain("headroom's migrations saved an estimated %s of CPU wait.", display.CoreTime(saved))
 	case isClear:
-		r.addFinding("headroom's migrations added an estimated %s of CPU wait.", display.CoreTime(-saved))
+		r.addGain("headroom's migrations added an estimated %s of CPU wait.", display.CoreTime(-saved))
 	}
 	hasOtherEffect := r.addSavedTime("headroom's migrations", a.Benefit)
 	r.addAvoidableWait(a.PlanBenefit, sums)
@@ -166,9 +173,9 @@ func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 	switch {
 	case a.Benefit != nil:
 		if !isClear && isEarly && !hasOtherEffect {
-			r.addFinding("It is too early to estimate the benefit of the migrations.")
+			r.addGain("It is too early to estimate the benefit of the migrations.")
 		} else if !isClear && !isEarly && sums.contention >= negligibleWait {
-			r.addFinding("The migrations have made no measurable difference to that so far.")
+			r.addGain("The migrations have made no measurable difference to that so far.")
 		}
 		r.addLimit("The benefit assumes that without headroom each VM would have had the same demand, and would have stayed where it was " +
 			"at the start of the period or where an operator put it. It uses today's host sizes, and omits the cost of the copies.")
@@ -185,7 +192,7 @@ func (r *Report) addSavedTime(subject string, benefit *api.Benefit) (isClear boo
 			verb, seconds = "cost", -seconds
 		}
 		if seconds >= negligibleWait {
-			r.addFinding("%s %s VMs an estimated %s of %s contention.", subject, verb, display.RoughDuration(seconds), resource)
+			r.addGain("%s %s VMs an estimated %s of %s contention.", subject, verb, display.RoughDuration(seconds), resource)
 			isClear = true
 		}
 	}
@@ -201,7 +208,7 @@ func (r *Report) addSavedTime(subject string, benefit *api.Benefit) (isClear boo
 func (r *Report) addAvoidableWait(plan *api.Benefit, sums totals) {
 	const clearlyMore = 1.2
 	if plan != nil && plan.AvoidableCS >= clearlyMore*max(negligibleWait, plan.SavedCS, sums.avoidable) {
-		r.addFinding("Up to %s of the measured CPU wait was avoidable, because other hosts had free capacity. That may take more than one plan.",
+		r.addGain("Up to %s of the measured CPU wait was avoidable, because other hosts had free capacity. That may take more than one plan.",
 			display.CoreTime(plan.AvoidableCS))
 	}
 }
@@ -211,10 +218,10 @@ func (r *Report) addAdviceBenefit(a *api.Assessment, sums totals) {
 	planned := cmp.Or(a.PlanBenefit, &api.Benefit{}).SavedCS
 	switch {
 	case planned >= max(negligibleWait, sums.avoidable-1): // the sum includes it, but for rounding
-		r.addFinding("The placement of headroom's plan would have saved an estimated %s of CPU wait.", display.CoreTime(planned))
+		r.addGain("The placement of headroom's plan would have saved an estimated %s of CPU wait.", display.CoreTime(planned))
 		r.addLimit("The benefit of the plan assumes that its VMs had run on their destinations throughout the period.")
 	case sums.avoidable >= negligibleWait:
-		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", display.CoreTime(sums.avoidable))
+		r.addGain("Following headroom's advice at once would have saved an estimated %s of CPU wait.", display.CoreTime(sums.avoidable))
 		r.addLimit("The benefit of advice assumes that the destination would have served the VM in full. It covers one migration for each shortage.")
 	default:
 		return
@@ -225,15 +232,15 @@ func (r *Report) addAdviceBenefit(a *api.Assessment, sums totals) {
 // addPlan returns the tables of a plan that awaits an operator.
 func (r *Report) addPlan(a *api.Assessment) []Table {
 	if a.PlanProblem != "" {
-		r.addLimit("The cluster's plan is missing: %s.", a.PlanProblem)
+		r.Notes = append(r.Notes, "The cluster's plan is missing: "+a.PlanProblem+".")
 	}
 	if !AwaitsOperator(a.Plan) {
 		return nil
 	}
 	plan := DescribePlan(a.Plan)
 	plan.Steps.Title = "Steps of the plan"
-	r.addFinding("%s %s", plan.Summary, plan.HowToApply)
-	r.Limits = append(r.Limits, plan.Notes...)
+	r.addStep(urgentContention, plan.Summary+" "+plan.HowToApply)
+	r.Notes = append(r.Notes, plan.Notes...)
 	return []Table{plan.Steps, plan.Hosts}
 }
 
@@ -254,15 +261,15 @@ func (r *Report) addContention(sums totals, hadNoEffect bool) {
 	}
 	switch {
 	case sums.longestMeasuredS <= 0:
-		r.addFinding("Nothing was measured in this period.")
+		r.addGain("Nothing was measured in this period.")
 	case sums.contention >= negligibleWait:
-		r.addFinding("In %s, VMs waited for at least %s of CPU that their hosts could not provide.", measured, display.CoreTime(sums.contention))
+		r.addGain("In %s, VMs waited for at least %s of CPU that their hosts could not provide.", measured, display.CoreTime(sums.contention))
 	case !hadNoEffect:
-		r.addFinding("%s was short of CPU in %s.", noHost, measured)
+		r.addGain("%s was short of CPU in %s.", noHost, measured)
 	case sums.longestMeasuredS < 0.95*shortestVerdict.Seconds():
-		r.addFinding("%s was short of CPU in %s, which is too short for a conclusion.", noHost, measured)
+		r.addGain("%s was short of CPU in %s, which is too short for a conclusion.", noHost, measured)
 	default:
-		r.addFinding("%s was short of CPU in %s, so migrations had no CPU wait to save.", noHost, measured)
+		r.addGain("%s was short of CPU in %s, so migrations had no CPU wait to save.", noHost, measured)
 	}
 }
 
@@ -284,10 +291,10 @@ func (r *Report) addActivity(a *api.Assessment) {
 		r.addFinding("Migrations by cause: %s.", listCounts(done))
 	}
 	if failed > 0 {
-		r.addFinding("Migrations that failed or were cancelled: %d.", failed)
+		r.addRisk("Migrations that failed or were cancelled: %d.", failed)
 	}
 	if len(standing) > 0 {
-		r.addFinding("Standing advice by cause: %s. Apply it with `headroom approve VM`.", listCounts(standing))
+		r.addStep(urgentContention, "Apply the standing advice ("+listCounts(standing)+") with `headroom approve VM`.")
 	}
 	if len(a.Migrations)+len(a.Advice) == 0 {
 		r.addFinding("No migration was made or advised.")
@@ -302,30 +309,9 @@ func listCounts(counts map[string]int) string {
 	return strings.Join(parts, ", ")
 }
 
-func (r *Report) addSizes(a *api.Assessment) {
-	vcpus, memory := 0, 0.0
-	for _, o := range a.Oversized {
-		vcpus += o.VCPUs - o.SuggestedVCPUs
-		memory += o.MemoryMiB - o.SuggestedMiB
-	}
-	if len(a.Oversized) > 0 {
-		var freed []string
-		if vcpus > 0 {
-			freed = append(freed, display.Count(vcpus, "vCPU"))
-		}
-		if memory > 0 {
-			freed = append(freed, display.Memory(memory))
-		}
-		r.addFinding("Resizing %s would free %s.", display.Count(len(a.Oversized), "oversized VM"), strings.Join(freed, " and "))
-	}
-	if a.SizedVMs < a.RunningVMs {
-		r.addLimit("The size of %s is not judged: that takes 7 days of history within the period.", display.Count(a.RunningVMs-a.SizedVMs, "VM"))
-	}
-}
-
 func (r *Report) addGrowth(runway *api.Runway, t *api.MemoryTrend) {
 	if runway != nil {
-		r.Findings = append(r.Findings, runway.Explain()...)
+		r.Limits = append(r.Limits, runway.ExplainBasis()...)
 		return
 	}
 	if t == nil {
@@ -349,19 +335,19 @@ func describeEnd(t *api.MemoryTrend, limit float64, at *time.Time) string {
 	case at == nil:
 		return fmt.Sprintf("lasts for more than %d days", t.HorizonDays)
 	}
-	return "runs out around " + at.Local().Format(time.DateOnly)
+	return "runs out around " + formatMonth(*at)
 }
 
 func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {
 	own := h.Report
 	if own == nil {
 		if !slices.ContainsFunc(a.Missing, func(m api.SilentHost) bool { return m.Host == h.Name }) {
-			r.Limits = append(r.Limits, DescribeMissing([]api.SilentHost{{Host: h.Name, Problem: h.Problem}})...)
+			r.Notes = append(r.Notes, DescribeMissing([]api.SilentHost{{Host: h.Name, Problem: h.Problem}})...)
 		}
 		return
 	}
 	if c := own.Foreseen; c != nil {
-		r.Findings = append(r.Findings, "According to its current forecast, "+clustertext.WillBeShort(h.Name, c.Resource, c.At, own.At))
+		r.Risks = append(r.Risks, "According to its current forecast, "+clustertext.WillBeShort(h.Name, c.Resource, c.At, own.At))
 	}
 	if e := own.Earlier; e != nil {
 		full := "" // some VMs may have no imported history, so a low sum proves nothing

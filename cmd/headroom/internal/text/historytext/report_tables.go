@@ -1,7 +1,6 @@
 package historytext
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -9,29 +8,48 @@ import (
 	"headroom/cmd/headroom/internal/text/display"
 )
 
-func tabulateHosts(hosts []api.HostReport, a *api.Assessment) Table {
-	t := Table{Title: "Hosts", Head: []string{"Host", "Mode", "Memory allocated", "Peak CPU", "CPU not provided"}}
-	t.Note = "Peak CPU is the busiest 5 minutes, or a longer step in a report of more than 31 days."
-	if a.Benefit != nil {
-		t.Note += " Each pair is the load without and with headroom's migrations."
+var loadHead = []string{"Memory used", "Allocated", "Peak CPU use", "Demand"}
+
+// explainLoad takes where the reader can check the measured figures, and the length of a step.
+func explainLoad(source, step string) string {
+	return "Memory used and CPU use (busiest " + step + ") are measured, as in " + source + ". " +
+		"Demand is calculated: it counts a core's second thread as a quarter of a core."
+}
+
+// listLoadCells returns the cells below loadHead.
+func listLoadCells(host string, a *api.Assessment, c *api.Capacity) []string {
+	i := slices.IndexFunc(a.Balance, func(b api.HostBalance) bool { return b.Host == host })
+	if i < 0 {
+		return slices.Repeat([]string{display.Absent}, len(loadHead))
 	}
-	for _, h := range hosts {
-		if h.Report == nil {
-			t.addRow("", h.Name, display.Absent, display.Absent, display.Absent, display.Absent)
-			continue
+
+	b := &a.Balance[i]
+	return []string{display.IfKnown(b.MemoryUse, display.Percent), describeChange(b.MemoryBefore, &b.Memory),
+		display.IfKnown(b.PeakCPUUse, display.Percent), describeChange(b.PeakCPUBefore, b.PeakCPU)}
+}
+
+func tabulateHosts(r *api.ClusterReport, a *api.Assessment, c *api.Capacity) Table {
+	step := "5 minutes"
+	if r.From.AddDate(0, 0, 31).Before(r.At) {
+		step = "step"
+	}
+	t := Table{Title: "Hosts", Head: slices.Concat([]string{"Host", "Mode"}, loadHead, []string{"CPU not provided"}), Note: explainLoad("top", step)}
+	if a.Benefit != nil {
+		t.Note += " Before each arrow is an estimate without headroom's migrations."
+	}
+
+	for _, h := range r.Hosts {
+		mode, lacked := display.Absent, display.Absent
+		if h.Report != nil {
+			mode, lacked = h.Report.Mode, display.CoreTime(h.Report.ContentionCS)
 		}
-		memory, cpu := display.Absent, display.Absent
-		if i := slices.IndexFunc(a.Balance, func(b api.HostBalance) bool { return b.Host == h.Name }); i >= 0 {
-			b := &a.Balance[i]
-			memory, cpu = describeChange(b.MemoryBefore, &b.Memory), describeChange(b.PeakCPUBefore, b.PeakCPU)
-		}
-		t.addRow("", h.Name, h.Report.Mode, memory, cpu, display.CoreTime(h.Report.ContentionCS))
+		t.addRow("", slices.Concat([]string{h.Name, mode}, listLoadCells(h.Name, a, c), []string{lacked})...)
 	}
 	return t
 }
 
 func describeChange(before, after *float64) string {
-	if before == nil || after == nil {
+	if before == nil || after == nil || display.Percent(*before) == display.Percent(*after) {
 		return display.IfKnown(after, display.Percent)
 	}
 	return display.Percent(*before) + " → " + display.Percent(*after)
@@ -70,30 +88,12 @@ func tabulateWaits(list []api.Consumer) Table {
 	return t
 }
 
-func tabulateOversized(list []api.OversizedVM) Table {
-	t := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},
-		Note: explainSuggestion("90 days")}
-	describeSize := func(vcpus int, memory float64) string {
-		return display.Count(vcpus, "vCPU") + ", " + display.Memory(memory)
-	}
-	for _, o := range list {
-		peak := display.Cores(o.PeakCores) + " cores"
-		if o.PeakMiB != nil {
-			peak += ", " + display.Memory(*o.PeakMiB)
-		}
-		t.addRow(o.VM, o.Name, describeSize(o.VCPUs, o.MemoryMiB), peak, describeSize(o.SuggestedVCPUs, o.SuggestedMiB), fmt.Sprintf("%.0f days", o.Days))
-	}
-	return t
-}
-
-func explainSuggestion(period string) string {
-	return "The suggestion is the peak of up to " + period + " plus 30 %. It does not cover rarer peaks, or the guest's page cache."
-}
+func formatMonth(at time.Time) string { return at.Local().Format("January 2006") }
 
 func tabulateGrowing(list []api.GrowingVM) Table {
 	t := Table{Title: "VMs whose memory use grows", Head: []string{"VM", "Memory", "Growth per day", "Full around"}}
 	for _, g := range list {
-		t.addRow(g.VM, g.Name, display.Memory(g.MemoryMiB), display.Memory(g.MiBPerDay), g.FullAt.Local().Format(time.DateOnly))
+		t.addRow(g.VM, g.Name, display.Memory(g.MemoryMiB), display.Memory(g.MiBPerDay), formatMonth(g.FullAt))
 	}
 	return t
 }

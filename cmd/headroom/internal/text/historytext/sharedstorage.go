@@ -46,6 +46,6 @@ func (r *Report) addSlowStorages(storages []api.SlowStorage) {
 		if len(s.Consumers) > 0 {
 			text += " Its largest consumers, by their peaks: " + strings.Join(s.Consumers, ", ") + "."
 		}
-		r.addFinding("%s", text)
+		r.addRisk("%s", text)
 	}
 }

@@ -1,0 +1,137 @@
+package historytext
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/text/display"
+)
+
+func (r *Report) addSizes(a *api.Assessment) {
+	_, _, growing := a.ListGuests()
+	if len(growing) > 0 {
+		r.addRisk("Memory use grows in %s; %s is full first, around %s.", display.Count(len(growing), "guest"), growing[0].Name, formatMonth(growing[0].FullAt))
+		r.addStep(urgentContention, "Look for a memory leak in "+growing[0].Name+", or give it more memory.")
+	}
+
+	var undersized, idle []api.SizedVM
+	for _, vm := range a.Undersized {
+		undersized = append(undersized, vm.SizedVM)
+	}
+	for _, vm := range a.Idle {
+		idle = append(idle, vm.SizedVM)
+	}
+	r.addStep(urgentContention, adviseOnVMs("Enlarge the VMs that reach their own limit", undersized))
+	r.addStep(urgentSaving, adviseShrinking(a.Oversized))
+	r.addStep(urgentSaving, adviseOnVMs("Ask whether these idle VMs are still needed", idle))
+	r.addUnjudged(a)
+}
+
+func markProvisional(isProvisional bool) string {
+	if isProvisional {
+		return fmt.Sprintf(" (provisional: under %d days of history)", api.SettledSizeDays)
+	}
+	return ""
+}
+
+func adviseOnVMs(advice string, vms []api.SizedVM) string {
+	if len(vms) == 0 {
+		return ""
+	}
+
+	var list []string
+	for _, vm := range vms {
+		list = append(list, vm.Name)
+	}
+	return advice + ": " + names.ListFew(list) + markProvisional(!slices.ContainsFunc(vms, func(vm api.SizedVM) bool { return !vm.IsProvisional })) + "."
+}
+
+func adviseShrinking(vms []api.OversizedVM) string {
+	if len(vms) == 0 {
+		return ""
+	}
+
+	vcpus, memory, days := 0, 0.0, 0.0
+	for _, vm := range vms {
+		vcpus += vm.VCPUs - vm.SuggestedVCPUs
+		memory += vm.MemoryMiB - vm.SuggestedMiB
+		days = max(days, vm.Days)
+	}
+	var freed []string
+	if vcpus > 0 {
+		freed = append(freed, display.Count(vcpus, "vCPU"))
+	}
+	if memory > 0 {
+		freed = append(freed, display.Memory(memory))
+	}
+	return fmt.Sprintf("Resizing %s would free %s%s.", display.Count(len(vms), "oversized VM"), strings.Join(freed, " and "),
+		markProvisional(days < api.SettledSizeDays))
+}
+
+func (r *Report) addUnjudged(a *api.Assessment) {
+	if a.SizedVMs < a.RunningVMs {
+		r.Notes = append(r.Notes, fmt.Sprintf("The size of %s is not judged: that takes 7 days of history within the period.",
+			display.Count(a.RunningVMs-a.SizedVMs, "VM")))
+	}
+
+	addReason := func(reason api.UnjudgedReason, text string) {
+		var list []string
+		for _, vm := range a.UnjudgedMemory {
+			if vm.Reason == reason {
+				list = append(list, vm.Name)
+			}
+		}
+		if len(list) > 0 {
+			r.Notes = append(r.Notes, "Memory size not judged, because "+text+": "+names.ListFew(list)+".")
+		}
+	}
+	addReason(api.UnjudgedUnreported, "no balloon driver has reported the use for a week")
+	addReason(api.UnjudgedPageCache, "the platform counts the page cache as used")
+}
+
+// tabulateSizes takes how far back the peaks reach.
+func tabulateSizes(a *api.Assessment, period string) []Table {
+	under := Table{Title: "Undersized VMs", Head: []string{"VM", "Size", "Evidence", "History"}}
+	for _, vm := range a.Undersized {
+		var evidence []string
+		if vm.SaturatedShare > 0 {
+			evidence = append(evidence, "over 90 % CPU for "+display.Percent(vm.SaturatedShare)+" of the time")
+		}
+		if vm.MemoryShare > 0 {
+			evidence = append(evidence, display.Percent(vm.MemoryShare)+" of its memory in use on average")
+		}
+		under.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), strings.Join(evidence, "; "), describeDays(vm.Days))
+	}
+
+	over := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},
+		Note: "The suggestion is the peak of up to " + period + " plus 30 %. It does not cover rarer peaks."}
+	for _, vm := range a.Oversized {
+		peak := display.Cores(vm.PeakCores) + " vCPUs"
+		if vm.PeakMiB != nil {
+			peak += ", " + display.Memory(*vm.PeakMiB)
+		}
+		over.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), peak, describeSize(vm.SuggestedVCPUs, vm.SuggestedMiB), describeDays(vm.Days))
+	}
+
+	idle := Table{Title: "Idle VMs", Head: []string{"VM", "Size", "Mean CPU use", "Mean traffic", "History"}}
+	for _, vm := range a.Idle {
+		idle.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), display.Cores(vm.Cores)+" vCPUs", display.Rate(vm.NetworkBps), describeDays(vm.Days))
+	}
+
+	_, _, growing := a.ListGuests()
+	return []Table{tabulateGrowing(growing), under, over, idle}
+}
+
+func describeSize(vcpus int, memoryMiB float64) string {
+	return display.Count(vcpus, "vCPU") + ", " + display.Memory(memoryMiB)
+}
+
+func describeDays(days float64) string {
+	if days < api.SettledSizeDays {
+		return fmt.Sprintf("%.0f days, provisional", days)
+	}
+	return fmt.Sprintf("%.0f days", days)
+}
