@@ -28,12 +28,12 @@ type Assessment struct {
 	// SlowStorages are the shared storages to which VMs lost a noticeable share of their time.
 	SlowStorages []SlowStorage `json:"slow_storages,omitempty"`
 	// SizedVMs counts the running VMs that have enough history to judge their size.
-	SizedVMs   int            `json:"sized_vms"`
-	RunningVMs int            `json:"running_vms"`
-	Oversized  []OversizedVM  `json:"oversized"`
-	Growing    []GrowingVM    `json:"growing"`
-	Undersized []UndersizedVM `json:"undersized,omitempty"`
-	Idle       []IdleVM       `json:"idle,omitempty"`
+	SizedVMs   int           `json:"sized_vms"`
+	RunningVMs int           `json:"running_vms"`
+	Oversized  []OversizedVM `json:"oversized"`
+	Growing    []GrowingVM   `json:"growing"`
+	Undersized []SizedVM     `json:"undersized,omitempty"`
+	Idle       []SizedVM     `json:"idle,omitempty"`
 	// UnjudgedMemory has those of the SizedVMs that may have too much or too little memory.
 	UnjudgedMemory []UnjudgedVM `json:"unjudged_memory,omitempty"`
 	// Containers has the containers, which Waited, Slowed and Growing leave out.
@@ -153,7 +153,7 @@ type OversizedVM struct {
 // SettledSizeDays of history include a month's end. Advice on a size from fewer is provisional.
 const SettledSizeDays = 30
 
-// SizedVM is a VM whose size was judged by some Days of history.
+// SizedVM is an undersized or an idle VM, with the evidence from some Days of history.
 type SizedVM struct {
 	VM            string  `json:"vm"`
 	Name          string  `json:"name"`
@@ -161,22 +161,13 @@ type SizedVM struct {
 	MemoryMiB     float64 `json:"memory_mib"`
 	Days          float64 `json:"days"`
 	IsProvisional bool    `json:"provisional,omitempty"`
-}
-
-// UndersizedVM is limited by its own size. The share of a resource that suffices is absent.
-type UndersizedVM struct {
-	SizedVM
-	// SaturatedShare is the share of the time in which it used 90 % of its vCPUs.
+	// SaturatedShare is the share of the time in which it used 90 % of its vCPUs. It is absent if they suffice.
 	SaturatedShare float64 `json:"saturated_share,omitempty"`
-	// MemoryShare is the mean share of its memory that it used, without caches.
+	// MemoryShare is the mean share of its memory that it used, without caches. It is absent if that suffices.
 	MemoryShare float64 `json:"memory_share,omitempty"`
-}
-
-// IdleVM has used next to no CPU and network, on average.
-type IdleVM struct {
-	SizedVM
-	Cores      float64 `json:"cpu_cores"`
-	NetworkBps float64 `json:"network_bytes_per_s"`
+	// Cores and NetworkBps are the means of an idle VM.
+	Cores      float64 `json:"cpu_cores,omitempty"`
+	NetworkBps float64 `json:"network_bytes_per_s,omitempty"`
 }
 
 // UnjudgedReason says why the memory size of a VM is not judged.

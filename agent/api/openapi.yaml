@@ -1951,6 +1951,19 @@ components:
           items:
             $ref: '#/components/schemas/GrowingVM'
           type: array
+        undersized:
+          items:
+            $ref: '#/components/schemas/SizedVM'
+          type: array
+        idle:
+          items:
+            $ref: '#/components/schemas/SizedVM'
+          type: array
+        unjudged_memory:
+          description: unjudged_memory has those of the sized_vms that may have too much or too little memory.
+          items:
+            $ref: '#/components/schemas/UnjudgedVM'
+          type: array
         containers:
           allOf:
           - $ref: '#/components/schemas/GuestFindings'
@@ -3230,6 +3243,22 @@ components:
       - mib_per_day
       - full_at
       type: object
+    GrowthMargin:
+      description: GrowthMargin is how much growth still fits with N+1, for each resource alone. A share of 1 or more is a lower bound.
+      properties:
+        cpu:
+          description: as a share of the present demand
+          type: number
+        memory:
+          description: as a share of the present memory
+          type: number
+        memory_mib:
+          type: number
+      required:
+      - cpu
+      - memory
+      - memory_mib
+      type: object
     GuestDeletion:
       description: GuestDeletion says whether a guest that ran on a host was deleted on purpose.
       properties:
@@ -3583,6 +3612,15 @@ components:
         peak_cpu_before:
           nullable: true
           type: number
+        peak_cpu_use:
+          description: peak_cpu_use is the highest share of busy threads, as top and the platform show it. With SMT it is below the demand.
+          type: number
+        memory_use:
+          description: memory_use is the share of all the host's memory that is in use now, also by the host itself.
+          type: number
+        simulated:
+          description: simulated is true for a host of a demo or a test.
+          type: boolean
       required:
       - host
       - memory
@@ -4803,6 +4841,8 @@ components:
           type: number
         suggested_memory_mib:
           type: number
+        provisional:
+          type: boolean
       required:
       - vm
       - name
@@ -5855,10 +5895,21 @@ components:
           description: reason says why nothing is known of CPU and memory.
           type: string
         history_days:
-          description: history_days is on how many complete days the trends rest, up to eight weeks. imported_days of them were imported.
+          description: history_days is on how many complete days the trends rest, up to a year. imported_days of them were imported.
           type: integer
         imported_days:
           type: integer
+        platform_days:
+          description: platform_days of them follow the hosts' own CPU and memory use, from the statistics of their manager.
+          type: integer
+        margin:
+          allOf:
+          - $ref: '#/components/schemas/GrowthMargin'
+          description: margin is absent if CPU and memory cannot be judged.
+        horizon_at:
+          description: horizon_at is when horizon_days end.
+          format: date-time
+          type: string
         horizon_days:
           description: horizon_days is how far ahead that history supports a forecast. Earlier releases leave it out, and look a year ahead.
           type: integer
@@ -5928,6 +5979,12 @@ components:
           type: number
         per_day:
           type: number
+        unclear:
+          description: unclear means that the level varies, and the history does not tell whether it grows.
+          type: boolean
+        rate_days:
+          description: rate_days is on how many days the growth of a storage pool rests. Its three dates are equal.
+          type: integer
         surge:
           description: surge is true for a storage pool whose growth has lasted only hours, which justifies no purchase.
           type: boolean
@@ -6172,6 +6229,39 @@ components:
       required:
       - host
       - problem
+      type: object
+    SizedVM:
+      description: SizedVM is an undersized or an idle VM, with the evidence from some Days of history.
+      properties:
+        vm:
+          type: string
+        name:
+          type: string
+        vcpus:
+          type: integer
+        memory_mib:
+          type: number
+        days:
+          type: number
+        provisional:
+          type: boolean
+        saturated_share:
+          description: saturated_share is the share of the time in which it used 90 % of its vCPUs. It is absent if they suffice.
+          type: number
+        memory_share:
+          description: memory_share is the mean share of its memory that it used, without caches. It is absent if that suffices.
+          type: number
+        cpu_cores:
+          description: cpu_cores and network_bytes_per_s are the means of an idle VM.
+          type: number
+        network_bytes_per_s:
+          type: number
+      required:
+      - vm
+      - name
+      - vcpus
+      - memory_mib
+      - days
       type: object
     SleepRequest:
       additionalProperties: false
@@ -6439,6 +6529,9 @@ components:
         surge:
           description: The growth is that of the last hours, which justifies no purchase.
           type: boolean
+        growth_days:
+          description: The number of days on which the lasting growth rests.
+          type: integer
         slowest_bytes_per_day:
           description: The slowest and the fastest growth in a third of the days on which that figure rests.
           type: integer
@@ -6586,6 +6679,21 @@ components:
       - segments
       - migrations
       - missing
+      type: object
+    UnjudgedVM:
+      description: UnjudgedVM is a VM whose need for memory is unknown.
+      properties:
+        vm:
+          type: string
+        name:
+          type: string
+        reason:
+          description: unreported or page-cache
+          type: string
+      required:
+      - vm
+      - name
+      - reason
       type: object
     VM:
       description: VM is one VM or container of this host. Numbers that are not known are null.

@@ -40,8 +40,8 @@ func assessSizes(a *api.Assessment, vms []*VM) {
 		return cmp.Or(cmp.Compare(b.MemoryMiB-b.SuggestedMiB, a.MemoryMiB-a.SuggestedMiB),
 			cmp.Compare(b.VCPUs-b.SuggestedVCPUs, a.VCPUs-a.SuggestedVCPUs))
 	})
-	slices.SortStableFunc(a.Undersized, func(a, b api.UndersizedVM) int { return cmp.Compare(b.SaturatedShare, a.SaturatedShare) })
-	slices.SortStableFunc(a.Idle, func(a, b api.IdleVM) int { return cmp.Compare(b.MemoryMiB, a.MemoryMiB) })
+	slices.SortStableFunc(a.Undersized, func(a, b api.SizedVM) int { return cmp.Compare(b.SaturatedShare, a.SaturatedShare) })
+	slices.SortStableFunc(a.Idle, func(a, b api.SizedVM) int { return cmp.Compare(b.MemoryMiB, a.MemoryMiB) })
 }
 
 func (vm *VM) describeSize(history usage.Sum) api.SizedVM {
@@ -68,10 +68,10 @@ func (vm *VM) addIfOversized(a *api.Assessment) {
 
 // addIfUndersized ignores what a VM used before it was resized.
 func (vm *VM) addIfUndersized(a *api.Assessment) {
-	u := api.UndersizedVM{SizedVM: vm.describeSize(vm.use.CPU)}
+	u := vm.describeSize(vm.use.CPU)
 	saturated, memory := vm.use.Saturated, vm.use.GuestMemory
 	if hasEnoughHistory(saturated) && *saturated.Mean() > saturatedTime && saturated.Peak >= float64(u.VCPUs) {
-		u.SizedVM = vm.describeSize(saturated)
+		u = vm.describeSize(saturated)
 		u.SaturatedShare = *saturated.Mean()
 	}
 	if hasEnoughHistory(memory) && !vm.ReportsCacheAsUsed && *memory.Mean() > fullMemory*u.MemoryMiB && *memory.Mean() <= u.MemoryMiB {
@@ -86,7 +86,9 @@ func (vm *VM) addIfUndersized(a *api.Assessment) {
 func (vm *VM) addIfIdle(a *api.Assessment) {
 	cpu, network := vm.use.CPU, vm.use.Network
 	if hasEnoughHistory(network) && *cpu.Mean() < idleCores && *network.Mean() < idleBytesPerSecond {
-		a.Idle = append(a.Idle, api.IdleVM{SizedVM: vm.describeSize(network), Cores: *cpu.Mean(), NetworkBps: *network.Mean()})
+		idle := vm.describeSize(network)
+		idle.Cores, idle.NetworkBps = *cpu.Mean(), *network.Mean()
+		a.Idle = append(a.Idle, idle)
 	}
 }
 

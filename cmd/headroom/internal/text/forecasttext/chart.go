@@ -47,6 +47,12 @@ func (o *Outlook) listColumns() []column {
 			}
 		}
 	}
+
+	if o.hasNextDay() && o.CPU.Ready { // the next minutes know more of the present
+		near, next := timedForecast{o.CPU, o.Now}, &columns[halfWidth]
+		next.expected = max(next.expected, near.pickQuantile(near.Peak, expected))
+		next.likely = max(next.likely, near.pickQuantile(near.Peak, likely))
+	}
 	return columns
 }
 

@@ -78,7 +78,7 @@ func (o *Outlook) Summarise() []string {
 		}
 	}
 	when := far.findStart(busiest).Local().Format("Mon 15:04")
-	return []string{near, fmt.Sprintf("In the next day, it is expected to peak around %s, at %s.", when, o.describePeak(far))}
+	return []string{near, fmt.Sprintf("By its history, the next day peaks around %s, at %s.", when, o.describePeak(far))}
 }
 
 func (o *Outlook) describePeak(f timedForecast) string {

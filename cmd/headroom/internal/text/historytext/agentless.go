@@ -22,6 +22,7 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	out.addSizes(a)
 	out.addMobility(found)
 	out.Limits = append(ListAgentlessLimits(found), r.Capacity.Runway.ExplainBasis()...)
+	out.addLimit("The statistics have no CPU wait, so no saving by migrations is estimated.")
 	if young := r.Capacity.YoungVMs + r.Capacity.YoungContainers; young > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("Guests with less than a week of statistics: %d. N+1 may miss their peaks.", young))
 	}
@@ -122,28 +123,37 @@ func (r *Report) addBalancing(a *api.Assessment) {
 	if len(a.Plan.Steps) == 0 {
 		return
 	}
-	r.addGain("Balancing would migrate %s, and take %s.", display.Count(len(a.Advice), "VM"), describeFullest(a.Plan.Hosts))
+	r.addGain("Balancing would migrate %s%s.", display.Count(len(a.Advice), "VM"), describeFullest(a.Plan.Hosts))
 	if slices.ContainsFunc(a.Plan.Steps, func(s api.PlanStep) bool { return s.Move.Repair != "" }) {
 		r.addGain("These migrations would restore N+1.")
 	}
 	if a.Plan.LosesFailover != "" {
 		r.addGain("%s.", a.Plan.LosesFailover)
 	}
-	r.addLimit("The statistics have no CPU wait, so no saving by migrations is estimated.")
+
 }
 
+// describeFullest returns a clause about the highest loads that a plan changes; empty: it changes none.
 func describeFullest(hosts []api.PlannedHost) string {
-	describeHighest := func(shareOf func(api.PlannedLoad) *float64) string {
+	var changes []string
+	addChange := func(name string, shareOf func(api.PlannedLoad) *float64) {
 		var before, after float64
 		for _, h := range hosts {
 			if shareOf(h.Before) != nil && shareOf(h.After) != nil {
 				before, after = max(before, *shareOf(h.Before)), max(after, *shareOf(h.After))
 			}
 		}
-		return "from " + display.Percent(before) + " to " + display.Percent(after)
+		if display.Percent(before) != display.Percent(after) {
+			changes = append(changes, fmt.Sprintf("the highest %s from %s to %s", name, display.Percent(before), display.Percent(after)))
+		}
 	}
-	return fmt.Sprintf("the highest memory allocation %s, and the highest present CPU load %s",
-		describeHighest(func(l api.PlannedLoad) *float64 { return l.Memory }), describeHighest(func(l api.PlannedLoad) *float64 { return l.CPU }))
+
+	addChange("memory allocation", func(l api.PlannedLoad) *float64 { return l.Memory })
+	addChange("present CPU demand", func(l api.PlannedLoad) *float64 { return l.CPU })
+	if len(changes) == 0 {
+		return ""
+	}
+	return ", and take " + strings.Join(changes, ", and ")
 }
 
 func (r *Report) addMobility(f *agentless.Findings) {

@@ -68,7 +68,7 @@ func (o Overview) ListLines() (lines []string) {
 		steps[i] = fmt.Sprintf("%d. %s", i+1, steps[i])
 	}
 	if len(risks) == 0 {
-		risks = []string{"No others found."}
+		risks = []string{"None found beyond the state above."}
 	}
 	if len(steps) == 0 {
 		steps = []string{"Nothing to do."}
@@ -102,8 +102,8 @@ func NewOverview(c *api.Capacity, assessed *agentless.Findings) (o Overview) {
 		o.addStep(urgentFailover, "Clear up what is uncertain before you rely on this verdict.")
 	}
 
-	o.addLowStorage(c.Storage, cmp.Or(assessed, &agentless.Findings{}).FullStorages)
 	o.addFailoverStep(c)
+	o.addLowStorage(c.Storage, cmp.Or(assessed, &agentless.Findings{}).FullStorages)
 	if c.Runway != nil && len(c.Unplaced) == 0 {
 		o.addRunway(c.Runway)
 		o.addPeaks(c)
@@ -156,6 +156,9 @@ func (o *Overview) addRunway(r *api.Runway) {
 
 	const maxListed = 3
 	for _, t := range r.Trends[:min(len(r.Trends), maxListed)] {
+		if t.IsUnclear && r.State == api.RunwayEnds {
+			o.addRisk("The growth of %s is unclear, so it may run out sooner.", t.Name())
+		}
 		isOvertaken := r.State == api.RunwayExhausted && t.Resource != api.ResourceStorage
 		if t.State == api.RunwayEnds && !isOvertaken && !strings.Contains(r.Summary(), t.DescribeEnd()) {
 			o.addRisk("At the present growth, %s.", t.DescribeEnd())

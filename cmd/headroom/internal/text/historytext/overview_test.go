@@ -11,7 +11,7 @@ import (
 func TestOverviewIsInOrderOfUrgency(t *testing.T) {
 	report := &api.ClusterReport{Problems: []api.HealthProblem{{Text: "libvirt hangs"}}, Assessment: &api.Assessment{
 		Oversized:  []api.OversizedVM{{VCPUs: 8, SuggestedVCPUs: 2, Days: 14}},
-		Undersized: []api.UndersizedVM{{SizedVM: api.SizedVM{Name: "db1"}}},
+		Undersized: []api.SizedVM{{Name: "db1"}},
 	}}
 	capacity := &api.Capacity{Hosts: []api.Loss{{Name: "hv1", Homeless: []api.HomelessVM{{Name: "db1"}}}}}
 

@@ -335,7 +335,7 @@ func describeEnd(t *api.MemoryTrend, limit float64, at *time.Time) string {
 	case at == nil:
 		return fmt.Sprintf("lasts for more than %d days", t.HorizonDays)
 	}
-	return "runs out around " + formatMonth(*at)
+	return "runs out around " + at.Local().Format("January 2006")
 }
 
 func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/names"
@@ -13,20 +14,13 @@ import (
 func (r *Report) addSizes(a *api.Assessment) {
 	_, _, growing := a.ListGuests()
 	if len(growing) > 0 {
-		r.addRisk("Memory use grows in %s; %s is full first, around %s.", display.Count(len(growing), "guest"), growing[0].Name, formatMonth(growing[0].FullAt))
+		r.addRisk("At its present growth, %s uses all its memory around %s.", growing[0].Name, growing[0].FullAt.Local().Format(time.DateOnly))
 		r.addStep(urgentContention, "Look for a memory leak in "+growing[0].Name+", or give it more memory.")
 	}
 
-	var undersized, idle []api.SizedVM
-	for _, vm := range a.Undersized {
-		undersized = append(undersized, vm.SizedVM)
-	}
-	for _, vm := range a.Idle {
-		idle = append(idle, vm.SizedVM)
-	}
-	r.addStep(urgentContention, adviseOnVMs("Enlarge the VMs that reach their own limit", undersized))
+	r.addStep(urgentContention, adviseOnVMs("Enlarge the VMs that reach their own limit", a.Undersized))
 	r.addStep(urgentSaving, adviseShrinking(a.Oversized))
-	r.addStep(urgentSaving, adviseOnVMs("Ask whether these idle VMs are still needed", idle))
+	r.addStep(urgentSaving, adviseOnVMs("Ask whether these idle VMs are still needed", a.Idle))
 	r.addUnjudged(a)
 }
 

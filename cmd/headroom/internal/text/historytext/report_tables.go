@@ -88,12 +88,10 @@ func tabulateWaits(list []api.Consumer) Table {
 	return t
 }
 
-func formatMonth(at time.Time) string { return at.Local().Format("January 2006") }
-
 func tabulateGrowing(list []api.GrowingVM) Table {
 	t := Table{Title: "VMs whose memory use grows", Head: []string{"VM", "Memory", "Growth per day", "Full around"}}
 	for _, g := range list {
-		t.addRow(g.VM, g.Name, display.Memory(g.MemoryMiB), display.Memory(g.MiBPerDay), formatMonth(g.FullAt))
+		t.addRow(g.VM, g.Name, display.Memory(g.MemoryMiB), display.Memory(g.MiBPerDay), g.FullAt.Local().Format(time.DateOnly))
 	}
 	return t
 }
