@@ -233,6 +233,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		count, isKnown := a.failover.CountUnprotected()
 		facts.IsFailoverUnknown = !isKnown
 		facts.UnprotectedVMs = count.Short
+		facts.FitsAtMeasuredUse = count.FitsAtMeasuredUse
 		facts.ShortZones = a.failover.ListShortZones()
 		facts.Votes = a.hostInfo().Votes
 	}

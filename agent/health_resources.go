@@ -108,6 +108,10 @@ func findLowMemory(now *view.View) (found findings) {
 // findBlockedRelief warns if memory is about to run out, and planner.memory_overcommit lets no peer take a VM.
 func (c *hostChecker) findBlockedRelief(now *view.View) (found findings) {
 	h := &now.Host
+	if h.HasNoCeiling {
+		return nil
+	}
+
 	use := h.Use()
 	limit := cmp.Or(h.Thresholds.Memory, use.Usable+h.MergedMemory)
 	demand, vm := foreseeMemory(h.VMs)
@@ -116,7 +120,7 @@ func (c *hostChecker) findBlockedRelief(now *view.View) (found findings) {
 	}
 	least, to := math.Inf(1), ""
 	for _, peer := range c.a.cluster.List() {
-		if peer.ID == h.ID || !peer.Alive || peer.Draining || peer.Use == nil {
+		if peer.ID == h.ID || !peer.Alive || peer.Draining || peer.Use == nil || peer.Pressure >= memoryWarningShare {
 			continue
 		}
 		if needed := float64((peer.Use.Allocated + vm.Memory) / peer.Use.Usable); needed < least {

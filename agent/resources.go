@@ -48,8 +48,8 @@ func (l *loop) addResources(h *planner.Host, list []vms.VM) {
 		if !usage.EndsAt.IsZero() {
 			vm.EndsIn = max(time.Second, time.Until(usage.EndsAt))
 		}
-		if h.MemoryPressure && h.MemoryOvercommit <= 1 && !vm.Mem.Ready {
-			vm.Mem = newConstantForecast("resident", float64(cmp.Or(vm.Resident, vm.Memory)))
+		if (h.MemoryPressure || vm.Resident > 0) && !vm.Mem.Ready {
+			vm.Mem = newConstantForecast("resident", float64(vm.UsedMemory()))
 		}
 		if settings.DiskBandwidth == 0 {
 			holdPresent(&vm.Disk, vm.Observed.Disk.Now)

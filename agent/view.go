@@ -124,6 +124,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 		CPUs:             l.inventory.host.CPU.Threads,
 		CoreSpeed:        l.inventory.host.CPU.Speed,
 		MemoryOvercommit: cfg.MemoryOvercommit,
+		HasNoCeiling:     !a.config().HasMemoryCeiling(),
 		MergedMemory:     planner.MiB(l.inventory.host.Memory.MergedMiB),
 	}
 	if m := a.opts.Mesh; m != nil {
@@ -150,6 +151,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	h.NUMANodes = plannerNodes(l.listNodes(), l.vms.FreeIsolatedCPUs())
 	h.Capacity.Memory += sumAllocatedHugePages(&l.inventory.host.Memory, list)
 	h.HugePages = hugePagesForVMs(l.inventory.host.Memory.HugePages, h.VMs)
+	h.BalloonTarget = l.findBalloonTarget()
 	l.addResources(&h, list)
 	l.young.addToVMs(time.Now(), h.VMs)
 	l.addStorage(&h, list)
@@ -250,7 +252,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if p.Measured {
 		p.NowCPU, p.NowUnserved = planner.Cores(v.Demand), planner.Cores(v.Unserved)
 	}
-	addMemoryUse(&p, v)
+	a.addMemoryUse(&p, v)
 	if !math.IsNaN(v.DirtyRate) {
 		p.DirtyRate, p.HasDirtyRate = planner.BytesPerSecond(v.DirtyRate), true
 	}
@@ -261,21 +263,6 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 			Image: (*planner.Image)(d.Image), File: (*planner.DiskFile)(d.File)})
 	}
 	return p
-}
-
-// addMemoryUse says how much memory a VM occupies, and of which kind.
-func addMemoryUse(p *planner.VM, v *vms.VM) {
-	dom := &v.Domain
-	p.GrowsWhenCopied = dom.HasSharedMemory && dom.HugePageKiB == 0 && dom.State.Live()
-	if v.ResidentMiB > 0 {
-		p.Resident = min(p.Memory, planner.MiB(v.ResidentMiB))
-	}
-	if dom.IsPrelaunch {
-		shrinkToProcess(p)
-	}
-	if dom.AllocatesHugePages { // it needs ordinary memory
-		p.HugePageKiB = 0
-	}
 }
 
 // addRestraints keeps the planner from moving a VM against its platform.

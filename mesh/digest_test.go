@@ -21,6 +21,7 @@ var digestGenerator = rapid.Custom(func(t *rapid.T) Digest {
 	copy(d.Free[:], rapid.SliceOfN(rapid.Byte(), 4, 4).Draw(t, "free"))
 	size := func(name string) Size { return Size(rapid.Uint16Min(1).Draw(t, name)) }
 	d.Use = DigestUse{Usable: size("usable"), Allocated: size("allocated"), LargestVM: size("largest"), CPUShare: rapid.Byte().Draw(t, "cpu")}
+	d.Use.Needed = Size(rapid.Uint16().Draw(t, "needed"))
 	return d
 })
 
@@ -55,13 +56,16 @@ func TestDigestBytes(t *testing.T) {
 
 // How full a host is follows what older agents read.
 func TestDigestBytesWithUse(t *testing.T) {
-	b, err := encodeDigest("ab", Digest{Flags: FlagSpreads, Use: DigestUse{Usable: SizeOf(65536), Allocated: SizeOf(1024), CPUShare: 30}})
-	want := []byte{1, 2, 'a', 'b', 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 128, 0, 80, 0, 0, 0, 30}
+	b, err := encodeDigest("ab", Digest{Flags: FlagSpreads, Use: DigestUse{Usable: SizeOf(65536), Allocated: SizeOf(1024), CPUShare: 30, Needed: SizeOf(512)}})
+	want := []byte{1, 2, 'a', 'b', 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 128, 0, 80, 0, 0, 0, 30, 72, 0}
 	if err != nil || !bytes.Equal(b, want) {
 		t.Errorf("%v %v, want %v", b, err, want)
 	}
 	if _, d, err := decodeDigest(b[:17]); err != nil || d.Use != (DigestUse{}) {
 		t.Errorf("of an older agent: %+v %v", d, err)
+	}
+	if _, d, err := decodeDigest(b[:24]); err != nil || d.Use.CPUShare != 30 || d.Use.Needed != 0 {
+		t.Errorf("of 0.7.0: %+v %v", d, err)
 	}
 	for _, mib := range []float64{0, 100, 3072, 257_000, 6e6} {
 		if got := SizeOf(mib).MiB(); math.Abs(got-mib) > 0.0002*mib {

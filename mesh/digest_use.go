@@ -16,9 +16,10 @@ const (
 type DigestUse struct {
 	Usable, Allocated, LargestVM Size  // of memory
 	CPUShare                     uint8 // mean demand in percent of the usable CPU, at most 255
+	Needed                       Size  // of Allocated; 0: all of it
 }
 
-// digestUseSize is the size of a DigestUse on the wire.
+// digestUseSize is the size of a DigestUse on the wire. Needed follows, unless an older agent has sent it.
 const digestUseSize = 7
 
 // Size is an amount of memory of up to 4 PiB in two bytes, on a logarithmic scale. Its error is
@@ -52,7 +53,8 @@ func appendUse(b []byte, u DigestUse) []byte {
 	for _, size := range []Size{u.Usable, u.Allocated, u.LargestVM} {
 		b = binary.BigEndian.AppendUint16(b, uint16(size))
 	}
-	return append(b, u.CPUShare)
+	b = append(b, u.CPUShare)
+	return binary.BigEndian.AppendUint16(b, uint16(u.Needed))
 }
 
 func decodeUse(b []byte) DigestUse {
@@ -60,13 +62,18 @@ func decodeUse(b []byte) DigestUse {
 		return DigestUse{}
 	}
 	size := func(i int) Size { return Size(binary.BigEndian.Uint16(b[2*i:])) }
-	return DigestUse{Usable: size(0), Allocated: size(1), LargestVM: size(2), CPUShare: b[6]}
+	use := DigestUse{Usable: size(0), Allocated: size(1), LargestVM: size(2), CPUShare: b[6]}
+	if len(b) >= digestUseSize+2 {
+		use.Needed = Size(binary.BigEndian.Uint16(b[digestUseSize:]))
+	}
+	return use
 }
 
 // differsFrom reports whether next differs enough to be sent. What is allocated changes only with
-// the VMs, and what is usable a little all the time.
+// the VMs, and what is usable or needed a little all the time.
 func (u DigestUse) differsFrom(next DigestUse) bool {
 	const onePercent = sizeSteps / 70
+	hasMoved := func(a, b Size) bool { return max(a, b)-min(a, b) > onePercent }
 	return u.Allocated != next.Allocated || u.LargestVM != next.LargestVM || absDiff(u.CPUShare, next.CPUShare) >= pressureStep ||
-		max(u.Usable, next.Usable)-min(u.Usable, next.Usable) > onePercent
+		hasMoved(u.Usable, next.Usable) || hasMoved(u.Needed, next.Needed)
 }

@@ -21,6 +21,7 @@ type candidate struct {
 	demand, arriving risk.Demand
 	memory           MiB
 	use              Capacity  // what it adds to HostUse
+	needed           MiB       // likewise to HostUse.Needed
 	saved            risk.Risk // at this host
 	// memoryGain is for the memory that this host has allocated beyond what it has.
 	memoryGain CoreSeconds
@@ -68,6 +69,7 @@ func (s *source) newCandidate(places ...int) candidate {
 	for _, i := range places {
 		c.vms, c.memory = append(c.vms, &s.h.VMs[i]), c.memory+s.h.VMs[i].Memory
 		c.use = c.use.plus(s.h.VMs[i].usualUse())
+		c.needed += ordinaryMemory(s.h.VMs[i].NeededMemory(), s.h.VMs[i].HugePageKiB)
 		if len(places) > 1 {
 			c.demand.Add(new(s.h.VMs[i].localScenarios(s.demands[i])), 1)
 			c.arriving.Add(&s.demands[i], 1)
@@ -96,6 +98,9 @@ func (r *Round) rankCandidates() []candidate {
 	all := make([]candidate, 0, len(groups))
 	for _, group := range groups {
 		c := r.newCandidate(group...)
+		if !r.canShedExcess(c.use.Memory) {
+			c.memoryGain = 0
+		}
 		r.assignDuty(&c)
 		r.assignSpaceGain(&c)
 		c.assignDiskCopy()

@@ -58,7 +58,7 @@ type Unevenness struct {
 	// returns from maintenance has time to fetch its own VMs.
 	Since time.Time `json:"since"`
 	Peers int       `json:"peers"`
-	// Fullest is the least share of memory in use that the fullest peer has had, since FullestSince. VMs
+	// Fullest is the least needed share of memory that the fullest peer has had, since FullestSince. VMs
 	// that start and stop on a peer which gives none away do not make this host wait again and again.
 	Fullest      float64   `json:"fullest_share"`
 	FullestSince time.Time `json:"fullest_since"`
@@ -71,7 +71,7 @@ type balance struct {
 	emptier []*Peer
 	// all are the peers that have told how full they are, the one with most free memory first.
 	all []*Peer
-	// busyShare is the share of memory in use of the emptiest peer that receives a VM. A VM waits
+	// busyShare is the needed share of memory of the emptiest peer that receives a VM. A VM waits
 	// for that peer rather than go to a fuller one, from which another would have to leave again.
 	busyShare float64
 	// probed are the peers with what their offers tell, which is newer than gossip.
@@ -118,7 +118,7 @@ func (r *Round) findGap() {
 	if len(e.emptier) == 0 {
 		return
 	}
-	u := Unevenness{Since: r.now, Peers: len(e.all), Fullest: fullest.Use.MemoryShare(), FullestSince: r.now}
+	u := Unevenness{Since: r.now, Peers: len(e.all), Fullest: fullest.Use.NeededShare(), FullestSince: r.now}
 	if earlier != nil && !earlier.Since.After(r.now) && earlier.Peers >= u.Peers {
 		u.Since = earlier.Since
 		if u.Fullest > earlier.Fullest-leastProgress {
@@ -152,7 +152,7 @@ func (r *Round) comparePeers() (e balance, fullest *Peer) {
 		}
 		e.emptier = append(e.emptier, peer)
 		if peer.Incoming >= r.p.MaxIncoming {
-			e.busyShare = min(e.busyShare, peer.Use.MemoryShare())
+			e.busyShare = min(e.busyShare, peer.Use.NeededShare())
 		}
 	}
 	if len(e.emptier) > 0 {
@@ -170,15 +170,15 @@ func (r *Round) countsAsEmptier(peer *Peer) bool {
 	if r.onlyTo != "" {
 		return peer.ID == r.onlyTo
 	}
-	return r.hasMoreMemoryInUse(peer.Use) || r.hasMoreCoresInUse(peer.Use)
+	return r.needsMoreMemory(peer.Use) || r.hasMoreCoresInUse(peer.Use)
 }
 
 func compareFullness(a, b *Peer) int {
-	return cmp.Or(cmp.Compare(a.Use.MemoryShare(), b.Use.MemoryShare()), cmp.Compare(a.Use.CPUShare, b.Use.CPUShare), cmp.Compare(a.ID, b.ID))
+	return cmp.Or(cmp.Compare(a.Use.NeededShare(), b.Use.NeededShare()), cmp.Compare(a.Use.CPUShare, b.Use.CPUShare), cmp.Compare(a.ID, b.ID))
 }
 
-func (s *source) hasMoreMemoryInUse(than *HostUse) bool {
-	return s.use.MemoryShare() > lowMemoryShare && s.use.MemoryShare()-than.MemoryShare() > balancedEnough
+func (s *source) needsMoreMemory(than *HostUse) bool {
+	return s.use.NeededShare() > lowMemoryShare && s.use.NeededShare()-than.NeededShare() > balancedEnough
 }
 
 func (s *source) hasMoreCoresInUse(than *HostUse) bool {
@@ -202,7 +202,7 @@ func (r *Round) whyBalanceWaits(e *balance, fullest *Peer) string {
 		}
 	}
 	isOpen := func(p *Peer) bool {
-		return p.Incoming < r.p.MaxIncoming && p.Use.MemoryShare() <= e.busyShare+sameFullness
+		return p.Incoming < r.p.MaxIncoming && p.Use.NeededShare() <= e.busyShare+sameFullness
 	}
 	switch lasts := unbalancedBackoffs * r.p.RefusalBackoff; {
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
@@ -219,7 +219,7 @@ func (r *Round) whyBalanceWaits(e *balance, fullest *Peer) string {
 		return ""
 	case r.now.Sub(u.Since) < lasts:
 		return fmt.Sprintf("load balancing starts once the imbalance has lasted for %s", lasts)
-	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
+	case fullest.Use.NeededShare() > r.use.NeededShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
 		return r.hostName(fullest.ID) + " is fuller and goes first"
 	case r.countPeersAhead(e) >= max(leastSenders, len(e.emptier)) && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
 		return "other hosts are as full and go first"
@@ -232,7 +232,7 @@ func (r *Round) whyBalanceWaits(e *balance, fullest *Peer) string {
 // countPeersAhead counts the peers with lower IDs that are as full as this host, in memory and in cores.
 func (r *Round) countPeersAhead(e *balance) (count int) {
 	for _, p := range e.all {
-		isAsFull := p.Use.MemoryShare() >= r.use.MemoryShare()-sameFullness && !r.hasMoreCoresInUse(p.Use)
+		isAsFull := p.Use.NeededShare() >= r.use.NeededShare()-sameFullness && !r.hasMoreCoresInUse(p.Use)
 		if p.Use.Spreads && isAsFull && p.ID < r.h.ID {
 			count++
 		}
@@ -297,7 +297,7 @@ func (r *Round) whyNotBalancedTo(c *candidate, peer *Peer, refusals []Refusal) s
 	switch {
 	case len(refusals) > 0:
 		return refusals[0].Text
-	case c.use.Memory > r.freeMemoryOf(peer.Use):
+	case !r.h.HasNoCeiling && c.use.Memory > r.freeMemoryOf(peer.Use):
 		return "has too little free memory"
 	}
 	return r.whyNotEvener(c, peer.ID, peer.Use)
@@ -328,12 +328,12 @@ func (r *Round) whyUnsettled(c *candidate) string {
 func (s *source) balanceGain(c *candidate, there *HostUse, coresThere Cores) CoreSeconds {
 	vm, usable := c.use, s.h.usableCapacity()
 	usedHere, usedThere := Cores(s.use.CPUShare)*usable.CPU, Cores(there.CPUShare)*coresThere
-	byMemory := memoryPrice(s.use.Usable, s.use.Allocated) - memoryPrice(s.use.Usable, s.use.Allocated-vm.Memory) +
-		memoryPrice(there.Usable, there.Allocated) - memoryPrice(there.Usable, there.Allocated+vm.Memory)
+	byMemory := memoryPrice(s.use.Usable, s.use.Needed) - memoryPrice(s.use.Usable, s.use.Needed-c.needed) +
+		memoryPrice(there.Usable, there.findNeeded()) - memoryPrice(there.Usable, there.findNeeded()+c.needed)
 	byCores := coresPrice(usable.CPU, usedHere) - coresPrice(usable.CPU, usedHere-vm.CPU) +
 		coresPrice(coresThere, usedThere) - coresPrice(coresThere, usedThere+vm.CPU)
 	beyond := func(gain, tolerated CoreSeconds) CoreSeconds { return min(gain, max(0, gain-tolerated)) }
-	return beyond(byMemory, 2*memoryTolerance*crowdedGiB*CoreSeconds(vm.Memory/1024)) + beyond(byCores, 3*coresTolerance*crowdedCore*CoreSeconds(vm.CPU))
+	return beyond(byMemory, 2*memoryTolerance*crowdedGiB*CoreSeconds(c.needed/1024)) + beyond(byCores, 3*coresTolerance*crowdedCore*CoreSeconds(vm.CPU))
 }
 
 // whyNotEvener says what a host's use has against a move for evenness; empty: nothing.
@@ -341,7 +341,9 @@ func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
 	switch {
 	case !there.isValid() || !there.Spreads:
 		return "takes no VMs for load balancing"
-	case there.MemoryShare() > s.balance.busyShare+sameFullness:
+	case s.raisesExcess(c, there):
+		return "has too little free memory"
+	case there.NeededShare() > s.balance.busyShare+sameFullness:
 		return "a less loaded host will be available soon"
 	case s.isReversal(c, to):
 		return "the VM has migrated recently, and might return where it was"
@@ -420,7 +422,7 @@ func (s *source) noteOffers(offers []Offer) {
 		}
 		s.balance.probed = append(s.balance.probed, &Peer{ID: o.Host, Use: o.Use})
 		if hasKind(o.Refusals, RefuseConcurrency) {
-			s.balance.busyShare = min(s.balance.busyShare, o.Use.MemoryShare())
+			s.balance.busyShare = min(s.balance.busyShare, o.Use.NeededShare())
 		}
 	}
 }
@@ -430,9 +432,9 @@ func (s *source) noteOffers(offers []Offer) {
 func (s *source) placementPrice(c *candidate, dst *destination) CoreSeconds {
 	used := Capacity{Memory: dst.Usable.Memory - dst.MemoryFree}
 	if dst.Use.isValid() {
-		used = Capacity{CPU: Cores(dst.Use.CPUShare) * dst.Usable.CPU, Memory: dst.Use.Allocated}
+		used = Capacity{CPU: Cores(dst.Use.CPUShare) * dst.Usable.CPU, Memory: dst.Use.findNeeded()}
 	}
-	return s.p.PlacementPrice(dst.Usable, used, c.use)
+	return s.p.PlacementPrice(dst.Usable, used, Capacity{CPU: c.use.CPU, Memory: c.needed})
 }
 
 // restBalanceCandidates returns the back-offs after a search that moved no VM for evenness. Without
@@ -458,7 +460,7 @@ func (s *search) agreesWithGossip(o *option) bool {
 		return false
 	}
 	isOutdated := func(p *Peer) bool {
-		return p.ID == o.To && o.dst.Use.isValid() && math.Abs(p.Use.MemoryShare()-o.dst.Use.MemoryShare()) > sameFullness
+		return p.ID == o.To && o.dst.Use.isValid() && math.Abs(p.Use.NeededShare()-o.dst.Use.NeededShare()) > sameFullness
 	}
 	return !slices.ContainsFunc(s.balance.all, isOutdated)
 }

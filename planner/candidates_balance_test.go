@@ -79,7 +79,7 @@ func TestEmptyHostFillsWithFewMigrations(t *testing.T) {
 	if len(migrations) < 8 || len(migrations) > 9 || w.memoryGap() > 0.13 {
 		t.Fatalf("%d moves leave a gap of %.2f; want 8 or 9, and two VMs at most", len(migrations), w.memoryGap())
 	}
-	if d := migrations[0]; !d.IsForEvenness() || !strings.Contains(explain(d), "hv1 has 88 % of its memory in use, hv3 0 %") {
+	if d := migrations[0]; !d.IsForEvenness() || !strings.Contains(explain(d), "hv1 may need 88 % of its memory, hv3 0 %") {
 		t.Error(explain(d))
 	}
 	if slices.ContainsFunc(migrations, func(d Decision) bool { return d.To != "hv3" }) {
@@ -237,7 +237,7 @@ func TestHostThatLacksMemoryIsRelievedAtOnce(t *testing.T) {
 		w.policy.Strategy = strategy
 		w.fill("a", 10, 8)
 		migrations := w.playAll(5*time.Minute, nil)
-		if len(migrations) != 2 || !strings.Contains(migrations[0].Reason, "a has 125 % of its memory in use, 16.0 GiB above its limit") {
+		if len(migrations) != 2 || !strings.Contains(migrations[0].Reason, "a has allocated 125 % of its memory, 16.0 GiB above its limit") {
 			t.Errorf("%s: %d moves: %v", strategy, len(migrations), migrations)
 		}
 	}

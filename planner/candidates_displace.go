@@ -88,8 +88,8 @@ func (s *search) mayAskForCapacity(o *option) bool {
 	return len(c.vms) == 1 && c.cause() == CauseContention && c.apart == "" && s.mayMove(c)
 }
 
-// assignDisplacements gives the candidates that make room for an unmet need their part of its gain. Hosts
-// that overcommit memory make no room, because there allocations do not show what is free.
+// assignDisplacements gives the candidates that make room for an unmet need their part of its gain. A host
+// that is limited by its guests' needs makes no room, because a VM's size does not show what it frees.
 func (r *Round) assignDisplacements(all []candidate) {
 	if r.h.Draining {
 		return
@@ -99,8 +99,9 @@ func (r *Round) assignDisplacements(all []candidate) {
 		if w := r.State.Swap; w != nil && w.Second != need.VM {
 			continue
 		}
-		lacks := need.Memory - r.h.memoryFree(0, r.p.SlotProbability)
-		if r.h.indexOfVM(need.VM) >= 0 || r.h.isArriving(need.VM) || lacks > 0 && r.h.overcommits() {
+		left := r.h.sumMemoryFor(need)
+		lacks := need.Memory - left.findFree()
+		if r.h.indexOfVM(need.VM) >= 0 || r.h.isArriving(need.VM) || lacks > 0 && left.unneeded < left.unallocated {
 			continue
 		}
 		if lacks <= 0 {

@@ -24,6 +24,8 @@ type DrainOrder struct {
 	// Forced lets the VMs fill their destinations, and suspends their anti-affinity until they return.
 	Forced    bool `json:"forced,omitempty"`
 	WithDisks bool `json:"with_disks,omitempty"`
+	// Overcommit is the consent to OvercommitAnywhere.
+	Overcommit bool `json:"overcommit,omitempty"`
 	// Offline lets shut-off guests leave, and RestartContainers running containers. Guests are the shut-off ones that are left.
 	Offline           bool `json:"offline,omitempty"`
 	RestartContainers bool `json:"restart_containers,omitempty"`
@@ -117,6 +119,7 @@ type Home struct {
 	WithDisks         bool       `json:"with_disks,omitempty"`
 	Offline           bool       `json:"offline,omitempty"`
 	RestartContainers bool       `json:"restart_containers,omitempty"`
+	Overcommit        bool       `json:"overcommit,omitempty"`
 	Limits            CopyLimits `json:"limits,omitzero"`
 	// IsClosed says that the host is still drained, or does not answer. The VM's present host sets it.
 	IsClosed bool `json:"-"`
@@ -132,6 +135,7 @@ func (vm *VM) homeAfterMigration(src *Host) Home {
 		home.Host = cmp.Or(home.Host, src.ID)
 		home.Forced = home.Forced || src.Drain.Forced
 		home.WithDisks = home.WithDisks || src.Drain.WithDisks
+		home.Overcommit = home.Overcommit || src.Drain.Overcommit
 		home.Offline = home.Offline || src.Drain.Offline
 		home.RestartContainers = home.RestartContainers || src.Drain.RestartContainers
 		home.Limits = cmp.Or(src.Drain.Limits, home.Limits)

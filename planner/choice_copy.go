@@ -359,14 +359,14 @@ func (n Need) withoutLiveState() Need {
 }
 
 // completeOfflineOffer answers the probe of a guest that does not migrate live. The host's load does not matter.
-func (h *Host) completeOfflineOffer(o Offer, need *Need, p *Policy) Offer {
-	o.MemoryFree = h.memoryFree(0, p.SlotProbability)
+func (h *Host) completeOfflineOffer(o Offer, need *Need) Offer {
+	o.MemoryFree = h.FreeMemoryFor(need)
 	isOffline := need.Method == MethodOffline && need.Memory == 0
 	isRestart := need.Method == MethodRestart && need.Memory >= 0
 	if !isOffline && !isRestart || whyAnyInvalid(need.demands(), need.Far) != "" {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed for method %.20q", need.Method))
 	} else if isRestart {
-		o.Refusals = append(o.Refusals, capacityRefusals(&o, need, p, false, nil)...)
+		o.Refusals = append(o.Refusals, h.memoryRefusals(need)...)
 	}
 	return o
 }

@@ -258,6 +258,7 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 		e.Destination = ExpectedContention{Without: CoreSeconds(dst.total.Total), With: CoreSeconds(dst.total.Total + added.Total)}
 		cpu, _ := c.vms[0].requiredCPU()
 		e.DestP90, e.MemoryAfter = p90ShareAfter(dst.Offer, &cpu), dst.MemoryFree-c.memory
+		s.weighExcess(&e, c, dst, added)
 		needsGain = c.duty == "" && !c.joinsCompanion(dst.Offer)
 		if needsGain {
 			e.Refusals = append(e.Refusals, c.listSpaceRefusals(dst)...)
@@ -310,7 +311,12 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 	if dst.whyInvalid == "" {
 		need := s.nearNeedOf(c, c.vms[0])
 		need.Memory = c.memory
-		own = append(own, capacityRefusals(dst.Offer, &need, s.p, need.Drain || s.wishes.low > 0, nil)...)
+		if !(need.Memory <= dst.MemoryFree) && !hasKind(dst.Refusals, RefuseConcurrency) { // the negation refuses a NaN too
+			own = append(own, refuseMemory(&need, dst.MemoryFree))
+		}
+		if need.Drain || s.wishes.low > 0 {
+			own = append(own, loadRefusals(dst.Offer, &need, s.p, nil)...)
+		}
 	}
 	// What both hosts have found is said once.
 	return slices.Concat(dst.Refusals, slices.DeleteFunc(own, func(r Refusal) bool { return hasKind(dst.Refusals, r.Kind) }))
@@ -319,6 +325,9 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 // nearNeedOf returns what a VM of a candidate requires, without what takes long to work out.
 func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	n := nearNeedOf(vm, s.h)
+	if !s.h.Draining {
+		s.addOvercommit(&n)
+	}
 	n.SourceLoad = s.shares[risk.CPU]
 	n.SourceDiskLoad = max(n.SourceDiskLoad, s.shares[risk.Disk])
 	n.SourceNetworkLoad = max(n.SourceNetworkLoad, s.shares[risk.Network])
@@ -384,6 +393,9 @@ func (s *source) newOption(c *candidate, dst *destination) option {
 	o.worth = o.Net - o.Waiting + o.Cost.placementBonus() + s.riseBonus(c)
 	if dst.whyInvalid == "" {
 		o.worth -= s.placementPrice(c, dst)
+	}
+	if s.raisesExcess(c, dst.Use) { // another migration has to end it
+		o.worth -= o.Cost.Total
 	}
 	return o
 }

@@ -310,7 +310,7 @@ func (d *Decision) describeHost() string {
 		line += ", from " + d.At.Add(d.ContentionAt).UTC().Format(time.TimeOnly) + " UTC on"
 	}
 	if in.MemoryShare > 0 {
-		line += fmt.Sprintf(". Memory in use: %.0f %%", 100*in.MemoryShare)
+		line += fmt.Sprintf(". Memory allocated: %.0f %%", 100*in.MemoryShare)
 	}
 	if in.WindowRounds == 0 { // else an older agent made the record, and knew no risk
 		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)

@@ -8,11 +8,11 @@ import (
 
 // describeGap compares this host with an emptier peer, for people.
 func (r *Round) describeGap(peer *Peer) string {
-	const text = "%s has %.0f %% of its %s in use%s, %s %.0f %%"
-	if !r.hasMoreMemoryInUse(peer.Use) && r.hasMoreCoresInUse(peer.Use) {
-		return r.formatText(text, r.h.displayName(), 100*r.use.CPUShare, "cores", " on average", r.hostName(peer.ID), 100*peer.Use.CPUShare)
+	own, other := r.h.displayName(), r.hostName(peer.ID)
+	if !r.needsMoreMemory(peer.Use) && r.hasMoreCoresInUse(peer.Use) {
+		return r.formatText("%s has %.0f %% of its cores in use on average, %s %.0f %%", own, 100*r.use.CPUShare, other, 100*peer.Use.CPUShare)
 	}
-	return r.formatText(text, r.h.displayName(), 100*r.use.MemoryShare(), "memory", "", r.hostName(peer.ID), 100*peer.Use.MemoryShare())
+	return r.formatText("%s may need %.0f %% of its memory, %s %.0f %%", own, 100*r.use.NeededShare(), other, 100*peer.Use.NeededShare())
 }
 
 // describeBalanceMigration is the reason of a move for evenness.
@@ -27,8 +27,11 @@ func (r *Round) describeBalanceMigration(names string, c *candidate, e *Evaluati
 // describeFullness ends the reason of a decision to stay on a host that is too full; empty: it is not.
 func (r *Round) describeFullness() string {
 	switch {
-	case r.excess > 0:
-		return r.describeExcess() + ", but no VM can leave for a host with free capacity; if the VMs may share memory, raise planner.memory_overcommit"
+	case r.excess > 0 && r.h.HasNoCeiling && !r.isExcessHarmless():
+		return r.describeExcess() + ", but no VM can leave for a host with free capacity"
+	case r.excess > 0 && !r.h.HasNoCeiling:
+		return r.describeExcess() + ", but no VM can leave for a host with free capacity; " +
+			"if the VMs may share memory, remove or raise planner.memory_overcommit"
 	case r.balance.gap == "":
 		return ""
 	}

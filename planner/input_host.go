@@ -48,8 +48,6 @@ func (h *Host) isArriving(id VMID) bool {
 	return false
 }
 
-func (h *Host) overcommits() bool { return h.MemoryOvercommit > 1 }
-
 // whyUnmeasured says why the VM's demand is not known; empty: it is.
 func (vm *VM) whyUnmeasured() string {
 	if !vm.Measured {

@@ -113,6 +113,14 @@ type VM struct {
 	Memory   MiB   `json:"memory_mib"` // the most that it may allocate
 	// Resident is the memory in use, which a copy sends first; 0: all of Memory.
 	Resident MiB `json:"resident_mib,omitempty"`
+	// MemoryNeed is a cautious figure for the memory that it may occupy on any host: see NeededMemory.
+	MemoryNeed MiB `json:"memory_need_mib,omitempty"`
+	// FullSizeCause is why MemoryNeed does not rest on its history; empty: it does.
+	FullSizeCause string `json:"full_size_cause,omitempty"`
+	// HasJustArrived is true until its memory is measured on this host.
+	HasJustArrived bool `json:"has_just_arrived,omitempty"`
+	// HasAutoBalloon is true if its manager may take memory from it.
+	HasAutoBalloon bool `json:"has_auto_balloon,omitempty"`
 	// GrowsWhenCopied means that a live migration makes all of Memory resident, on both hosts.
 	GrowsWhenCopied bool `json:"grows_when_copied,omitempty"`
 	// Measured is false while a sample is missing; Why then says which and why.
@@ -242,8 +250,11 @@ type Need struct {
 	Disk    *Demand `json:"disk,omitempty"`
 	Network *Demand `json:"network,omitempty"`
 	Routes  Routes  `json:"routes,omitzero"`
-	// Occupied stands for Mem in a need without forecasts; 0: the VM may occupy all its memory.
-	Occupied MiB `json:"occupied_mib,omitempty"`
+	// Occupied is VM.MemoryNeed, and stands for Mem in a need without forecasts; 0: the VM may occupy all its memory.
+	Occupied   MiB             `json:"occupied_mib,omitempty"`
+	Overcommit OvercommitScope `json:"overcommit,omitempty"`
+	// RelievesMemory is true if the source runs out of memory.
+	RelievesMemory bool `json:"relieves_memory,omitempty"`
 	// Method is how the guest migrates. With MethodOffline, Memory and CPU are 0.
 	Method Method `json:"method,omitempty"`
 	// CoreSpeed is that of the cores in which CPU and Far are, as Host.CoreSpeed.
@@ -370,8 +381,12 @@ type Host struct {
 	// empty one; 0: one minute.
 	Horizon time.Duration `json:"horizon_ns,omitempty"`
 	// MemoryOvercommit above 1 lets allocations exceed memory by that factor, as
-	// long as the forecast demand fits; 0 and 1: no overcommit.
+	// long as the guests' needs fit; 0 and 1: no overcommit.
 	MemoryOvercommit float64 `json:"memory_overcommit,omitempty"`
+	// HasNoCeiling is true if no operator has set MemoryOvercommit. Need.Overcommit then decides.
+	HasNoCeiling bool `json:"has_no_ceiling,omitempty"`
+	// BalloonTarget is the guests' use of memory from which the host's manager inflates balloons; 0: it does not.
+	BalloonTarget MiB `json:"balloon_target_mib,omitempty"`
 	// MergedMemory is what KSM saves. Each VM's demand for memory has its merged pages in full, so
 	// the sum of these demands may be that much more than the host has.
 	MergedMemory MiB `json:"merged_memory_mib,omitempty"`

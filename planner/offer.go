@@ -2,7 +2,6 @@ package planner
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -106,6 +105,12 @@ func nearNeedOf(vm *VM, src *Host) Need {
 		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMigration(src),
 	}
 	n.CPU, _ = vm.requiredCPU()
+	if need := src.findMemoryNeed(vm); need < vm.Memory && !vm.GrowsWhenCopied {
+		n.Occupied = need
+	}
+	if src.Draining && src.Drain.Overcommit {
+		n.Overcommit = OvercommitAnywhere
+	}
 	d := vm.wholeDemandsIn(new([risk.Resources]Demand))
 	n.Mem, n.Disk, n.Network = d[risk.Memory], d[risk.Disk], d[risk.Network]
 	if vm.GrowsWhenCopied && n.Mem != nil {
@@ -150,13 +155,14 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	}
 	o.Refusals = append(h.Refusals(&need, p), h.swapRefusals(&need)...)
 	if need.Method != MethodLive {
-		return h.completeOfflineOffer(o, &need, &p)
+		return h.completeOfflineOffer(o, &need)
 	}
 	if why := whyAnyInvalid(need.demands(), need.Far); why != "" || !(need.Memory > 0) {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed: %s", cmp.Or(why, "no memory size")))
 		return o
 	}
-	o.MemoryFree, o.TrafficLimits = h.memoryFree(need.HugePageKiB, p.SlotProbability), h.TrafficLimits
+	o.MemoryFree, o.TrafficLimits = h.FreeMemoryFor(&need), h.TrafficLimits
+	o.Refusals = append(o.Refusals, h.memoryRefusals(&need)...)
 	o.OwnCoreSpeed, o.Thresholds, o.DiskCopySpeed = h.CoreSpeed, h.Thresholds, h.DiskCopySpeed
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
 	h = h.withoutVM(need.MakesRoomFor)
@@ -166,7 +172,9 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	o.P90After = p90ShareAfter(&o, &need.CPU)
 	// Without a gain to compare with, only a limit keeps the host from being overfilled.
 	noGain := need.Drain || need.Profile == nil
-	o.Refusals = append(o.Refusals, capacityRefusals(&o, &need, &p, noGain || p.wishes().low > 0, loads.loads[risk.CPU])...)
+	if noGain || p.wishes().low > 0 {
+		o.Refusals = append(o.Refusals, loadRefusals(&o, &need, &p, loads.loads[risk.CPU])...)
+	}
 	if !need.Drain {
 		o.Refusals = append(o.Refusals, h.pinningRefusals(&need)...)
 		o.Storage = h.Storage
@@ -247,22 +255,10 @@ func sumOf(there, vm *Demand) *load {
 // slightTraffic is the share of a limit below which a VM's traffic is ignored.
 const slightTraffic = 0.01
 
-// capacityRefusals checks whether the destination has enough memory, and with limitLoad whether
-// the VM would fill it too far: beyond Policy.High, or Policy.Low for its cores unless the move is
-// a drain. It may always get as full as the source. The destination itself passes its cores' load,
+// loadRefusals checks whether the VM would fill its destination beyond Policy.High, or Policy.Low for its cores unless
+// the move is a drain. It may always get as full as the source. The destination itself passes its cores' load,
 // which is more precise than the quantiles in the offer.
-func capacityRefusals(o *Offer, need *Need, p *Policy, limitLoad bool, cores *load) (out []Refusal) {
-	if !(need.Memory <= o.MemoryFree) { // the negation refuses a NaN too
-		kind := "memory"
-		if need.HugePageKiB > 0 {
-			kind = fmt.Sprintf("memory in pages of %d KiB", need.HugePageKiB)
-		}
-		out = append(out, refuse(RefuseMemory, "needs %.0f MiB of %s, %.0f MiB are free%s",
-			need.Memory, kind, max(0, o.MemoryFree), adviseOvercommit(o.MemoryFree, need.HugePageKiB)))
-	}
-	if !limitLoad {
-		return out
-	}
+func loadRefusals(o *Offer, need *Need, p *Policy, cores *load) (out []Refusal) {
 	there, vm := o.demands(), need.demands()
 	sourceLoad := [risk.Resources]float64{need.SourceLoad, 0, need.SourceDiskLoad, need.SourceNetworkLoad}
 	for r, limit := range o.hardLimits() {

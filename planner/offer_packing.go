@@ -36,13 +36,15 @@ func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) 
 
 // FreeMemory returns the memory in pages of that size which may still be allocated; 0 stands for
 // ordinary pages.
-func (h *Host) FreeMemory(hugePageKiB int, p Policy) MiB {
-	return h.memoryFree(hugePageKiB, p.SlotProbability)
+func (h *Host) FreeMemory(hugePageKiB int, _ Policy) MiB {
+	return h.sumMemory(hugePageKiB).findFree()
 }
 
-// FreeOvercommittedMemory returns the two amounts of ordinary memory of which FreeMemory is the lesser.
-func (h *Host) FreeOvercommittedMemory(p Policy) (unallocated, unoccupied MiB) {
-	return h.splitMemoryFree(0, p.SlotProbability)
+// FreeOvercommittedMemory returns the two amounts of ordinary memory of which FreeMemory is the lesser, once the
+// arriving VMs are measured.
+func (h *Host) FreeOvercommittedMemory(Policy) (unallocated, unoccupied MiB) {
+	left := h.sumMemory(0)
+	return left.unallocated, left.unneeded
 }
 
 // HasOrGets says whether a VM is on the host, or has a lease there.

@@ -1,7 +1,7 @@
 package planner
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 
 	"headroom/planner/internal/risk"
@@ -13,6 +13,8 @@ type HostUse struct {
 	// Usable is the memory that VMs may have, and Allocated what VMs and reservations have of it.
 	Usable    MiB `json:"usable_mib"`
 	Allocated MiB `json:"allocated_mib"`
+	// Needed is the sum of their VM.NeededMemory. An older agent leaves it 0.
+	Needed MiB `json:"needed_mib,omitempty"`
 	// LargestVM is the memory of its largest VM that can be migrated.
 	LargestVM MiB `json:"largest_vm_mib"`
 	// CPUShare is the mean demand of its VMs in the last week, as a share of its usable cores.
@@ -27,26 +29,35 @@ type HostUse struct {
 // MemoryShare returns the share of the usable memory that is allocated. It may exceed 1.
 func (u *HostUse) MemoryShare() float64 { return shareOf(u.Allocated, u.Usable) }
 
+// findNeeded returns Needed, or the allocation of an older agent.
+func (u *HostUse) findNeeded() MiB { return cmp.Or(u.Needed, u.Allocated) }
+
+// NeededShare returns the share of the usable memory that the guests may need. Load balancing evens it out.
+func (u *HostUse) NeededShare() float64 { return shareOf(u.findNeeded(), u.Usable) }
+
 // isValid says whether the figures, which may come from another host, can be those of a host.
 func (u *HostUse) isValid() bool {
 	isAmount := func(v float64) bool { return v >= 0 && v <= maxScenario }
 	return u != nil && u.Usable > 0 && isAmount(float64(u.Usable)) && isAmount(float64(u.Allocated)) &&
-		isAmount(float64(u.LargestVM)) && isAmount(u.CPUShare)
+		isAmount(float64(u.Needed)) && isAmount(float64(u.LargestVM)) && isAmount(u.CPUShare)
 }
 
 // Use returns how full the host is, without HostUse.Spreads and AwaitsDrain.
 func (h *Host) Use() HostUse {
 	usable, used := h.usableCapacity(), Capacity{}
+	var needed MiB
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
 			used = used.plus(vm.usualUse())
+			needed += ordinaryMemory(vm.NeededMemory(), vm.HugePageKiB)
 		}
 	}
 	for _, n := range h.pendingNeeds() {
 		used = used.plus(n.usualUse())
+		needed += ordinaryMemory(n.OccupiedMemory(), n.HugePageKiB)
 	}
 	return HostUse{Usable: max(0, finiteCapacity(usable).Memory), Allocated: finiteCapacity(used).Memory,
-		LargestVM: h.largestVM(nil), CPUShare: shareOf(used.CPU, usable.CPU+h.YieldingCores)}
+		Needed: MiB(finiteOrZero(float64(needed))), LargestVM: h.largestVM(nil), CPUShare: shareOf(used.CPU, usable.CPU+h.YieldingCores)}
 }
 
 // useAtPeak returns Use while the host's own work takes most memory, so that a periodic job does not move VMs each time.
@@ -90,40 +101,6 @@ func ordinaryMemory(memory MiB, hugePageKiB int) MiB {
 		return 0
 	}
 	return memory
-}
-
-// excessGiB is the price of each GiB that a host has allocated beyond what it has, under any
-// strategy. It outweighs the copy of a large VM over a slow link.
-const excessGiB CoreSeconds = 500
-
-// excessMemory is how much more memory the VMs that stay have than the host, or than
-// MemoryOvercommit allows. The reserve lies between that and what a destination may be filled up
-// to, so a host that was just filled has no excess.
-func (h *Host) excessMemory() MiB {
-	excess := -h.Capacity.Memory * MiB(max(1, h.MemoryOvercommit))
-	for i := range h.VMs {
-		if vm := &h.VMs[i]; !slices.Contains(h.Outgoing, vm.ID) {
-			excess += ordinaryMemory(vm.Memory, vm.HugePageKiB)
-		}
-	}
-	return MiB(max(0, finiteOrZero(float64(excess))))
-}
-
-// memoryGain is what it gains that some memory leaves a host with an excess.
-func (s *source) memoryGain(leaves MiB) CoreSeconds {
-	return excessGiB * CoreSeconds(min(leaves, s.excess)/1024)
-}
-
-func (s *source) describeExcess() string {
-	return fmt.Sprintf("%s has %.0f %% of its memory in use, %.1f GiB above its limit", s.h.displayName(), 100*s.use.MemoryShare(), s.excess/1024)
-}
-
-// adviseOvercommit ends the refusal of a host whose VMs have more memory than it has for them.
-func adviseOvercommit(free MiB, hugePageKiB int) string {
-	if !(free < 0) || hugePageKiB > 0 {
-		return ""
-	}
-	return fmt.Sprintf("; its VMs already exceed the limit by %.0f MiB, and a higher planner.memory_overcommit there would let it take VMs", -free)
 }
 
 // Strategy says which prices the objective has beside the risk of contention.

@@ -32,7 +32,7 @@ func newLimits(usable Capacity, merged MiB, sharesMemory bool, t Traffic) risk.L
 
 // limits returns those from which risk is calculated.
 func (h *Host) limits() risk.Limits {
-	return h.Thresholds.lowerLimits(newLimits(h.usableCapacity(), h.MergedMemory, h.overcommits() || h.MemoryPressure, h.TrafficLimits))
+	return h.Thresholds.lowerLimits(newLimits(h.usableCapacity(), h.MergedMemory, h.competesForMemory(), h.TrafficLimits))
 }
 
 // hardLimits returns those that can refuse a VM.

@@ -169,7 +169,7 @@ func (r *Round) highestPressure() float64 {
 // hasDuties says whether a VM may have to leave for another reason than this host's risk.
 func (r *Round) hasDuties() bool {
 	return r.h.Draining || len(r.h.UnmetNeeds) > 0 || len(r.Decision.Inputs.BrokenRules) > 0 || len(r.State.Followers) > 0 ||
-		r.excess > 0 || len(r.balance.emptier) > 0 || len(r.shortPools) > 0
+		r.hasAvoidableExcess() || len(r.balance.emptier) > 0 || len(r.shortPools) > 0
 }
 
 // WhyFrozen lists the reasons why a host plans nothing now.
@@ -304,7 +304,7 @@ func (r *Round) recordStaying(all []candidate) {
 		d.setAction(ActionStuck, "%s, but no other host can take it", r.describeDuty(best))
 	case len(r.shortPools) > 0 && !r.isShortSoon():
 		d.setAction(ActionStuck, "%s", r.describeSpaceObstacle(all))
-	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Shortage(risk.Present) == 0):
+	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && !r.isExcessHarmless() && r.host.Shortage(risk.Present) == 0):
 		d.setAction(ActionStay, "%s", r.describeFullness())
 		d.StaysUnbalanced = true
 	case r.describePatience() != "" && (!blocked || hasKind(best.Refusals, RefuseGain)):

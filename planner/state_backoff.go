@@ -167,7 +167,7 @@ func (r *Round) hashSituation() uint64 {
 		usable += boolToInt(r.peers[i].Alive && !r.peers[i].Draining && r.peers[i].Free != nil)
 	}
 	fmt.Fprint(h, usable, r.p.Mode, r.p.Price(), r.h.Draining, len(r.h.Leases),
-		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules, r.excess > 0,
+		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules, r.hasAvoidableExcess(),
 		r.host.IsPatient, r.peakEndsAt.Unix(), r.confirmsAt.Unix(), len(r.shortPools))
 	for _, peer := range lists.First(r.balance.emptier, 1) {
 		fmt.Fprint(h, peer.ID, peer.Use.Allocated, peer.Incoming)

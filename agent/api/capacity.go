@@ -162,6 +162,10 @@ type Loss struct {
 	Name string `json:"name"`
 	Fits bool   `json:"fits"`
 	VMs  int    `json:"vms"`
+	// FitsAtMeasuredUse is true if VMs lack capacity only because they may boot at their full size. Fits is then false.
+	FitsAtMeasuredUse bool `json:"fits_at_measured_use,omitempty"`
+	// Memory is that of the host now. It is missing for a zone.
+	Memory *MemoryUse `json:"memory,omitempty"`
 	// Containers need another host too.
 	Containers int `json:"containers,omitempty"`
 	// Scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. Share is how much

@@ -111,6 +111,8 @@ type DrainRequest struct {
 	DeleteSource bool `json:"delete_source,omitempty"`
 	// Offline also moves the guests that are shut off.
 	Offline bool `json:"offline,omitempty"`
+	// Overcommit lets guests go to hosts on which they only fit at measured use.
+	Overcommit bool `json:"overcommit,omitempty"`
 	// RestartContainers also moves running containers, each with a restart.
 	RestartContainers bool       `json:"restart_containers,omitempty"`
 	AllowThrottling   bool       `json:"allow_throttling,omitempty"` // let the hypervisor slow down the CPUs of busy VMs

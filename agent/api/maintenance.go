@@ -46,6 +46,8 @@ type DrainPlan struct {
 	// Forced says that this is the plan of a forced drain. Else MoreWithForce counts the VMs that only that would move.
 	Forced        bool `json:"forced,omitempty"`
 	MoreWithForce int  `json:"more_with_force,omitempty"` // how many VMs only a forced drain would move
+	// WithOvercommit is missing unless that consent would move more VMs.
+	WithOvercommit *OvercommitOffer `json:"with_overcommit,omitempty"`
 	// Repair has migrations among the other hosts after which no VM stays for lack of capacity. They can be approved as
 	// a plan with the ID RepairID.
 	Repair   []PlanMove `json:"repair,omitempty"`
@@ -95,9 +97,12 @@ type DrainWindow struct {
 
 // DrainDestination is the memory of a host after a drain has sent it VMs. Huge pages are not part of it.
 type DrainDestination struct {
-	Host        string  `json:"host"`
-	MemoryShare float64 `json:"memory_share"` // how much is taken of what VMs may have
-	FreeMiB     float64 `json:"free_memory_mib"`
+	Host        string     `json:"host"`
+	MemoryShare float64    `json:"memory_share"` // how much is taken of what VMs may have
+	FreeMiB     float64    `json:"free_memory_mib"`
+	Memory      *MemoryUse `json:"memory,omitempty"`
+	// InflatesBalloons is true if its manager would take memory from guests.
+	InflatesBalloons bool `json:"inflates_balloons,omitempty"`
 }
 
 // Return says how far the VMs have come back that left in the last drain.
@@ -134,6 +139,7 @@ var maintenanceRoutes = []route{{
 		{name: "for_s", description: "the duration of the maintenance", schema: "type: number, maximum: 604800, default: 3600"},
 		{name: "with_disks", schema: "type: boolean"},
 		{name: "force", schema: "type: boolean"},
+		{name: "overcommit", schema: "type: boolean"},
 		{name: "offline", schema: "type: boolean"},
 		{name: "restart_containers", schema: "type: boolean"},
 		{name: "allow_throttling", schema: "type: boolean"},
@@ -174,6 +180,7 @@ func answerDrainPlan(s RoomSource, r *http.Request) (DrainPlan, error) {
 	}
 	q := r.URL.Query()
 	request := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
+	request.Overcommit = q.Get("overcommit") == "true"
 	request.Offline = q.Get("offline") == "true"
 	request.RestartContainers = q.Get("restart_containers") == "true"
 	request.AllowThrottling = q.Get("allow_throttling") == "true"
@@ -210,6 +217,7 @@ func (c *Client) PreviewDrain(ctx context.Context, r DrainRequest) (DrainPlan, e
 		q.Set("for_s", strconv.FormatFloat(r.ForS, 'f', -1, 64))
 	}
 	options := map[string]bool{"force": r.Force, "offline": r.Offline, "restart_containers": r.RestartContainers, "allow_throttling": r.AllowThrottling}
+	options["overcommit"] = r.Overcommit
 	for name, isSet := range options {
 		if isSet {
 			q.Set(name, "true")

@@ -1,6 +1,13 @@
 package api
 
-// MemoryUse says how much of a host's memory is in use, once its migrations have ended. Memory in
+import (
+	"fmt"
+	"strings"
+
+	"headroom/agent/names"
+)
+
+// MemoryUse says how much of a host's memory is allocated, needed and used, once its migrations have ended. Memory in
 // huge pages is not part of it.
 // Older agents do not report it.
 type MemoryUse struct {
@@ -8,8 +15,14 @@ type MemoryUse struct {
 	UsableMiB float64 `json:"usable_mib"`
 	// AllocatedMiB is what VMs and reservations have, whether or not they touch it.
 	AllocatedMiB float64 `json:"allocated_mib"`
-	// Overcommit is how many times UsableMiB may be allocated.
+	// UsedMiB is what the guests have resident now. One that is not measured counts with its size. Older agents omit it.
+	UsedMiB *float64 `json:"used_mib,omitempty"`
+	// NeededMiB is what the guests may need, by their history and their sizes. Older agents omit it.
+	NeededMiB *float64 `json:"needed_mib,omitempty"`
+	// Overcommit is how many times UsableMiB may be allocated without an operator's consent.
 	Overcommit float64 `json:"overcommit"`
+	// HasNoCeiling is true if planner.memory_overcommit is unset.
+	HasNoCeiling bool `json:"has_no_ceiling,omitempty"`
 }
 
 // Share returns the share of the usable memory that is allocated. It may exceed 1.
@@ -18,4 +31,51 @@ func (u *MemoryUse) Share() float64 {
 		return 0
 	}
 	return u.AllocatedMiB / u.UsableMiB
+}
+
+// DescribeShares returns a text such as "109 % allocated, 49 % used".
+func (u *MemoryUse) DescribeShares() string {
+	text := fmt.Sprintf("%.0f %% allocated", 100*u.Share())
+	if u.UsedMiB == nil || !(u.UsableMiB > 0) {
+		return text
+	}
+	return fmt.Sprintf("%s, %.0f %% used", text, 100**u.UsedMiB/u.UsableMiB)
+}
+
+// OvercommitOffer says what a drain would do with the consent to overcommit memory.
+type OvercommitOffer struct {
+	// More is how many more VMs would leave.
+	More         int                `json:"more"`
+	Destinations []DrainDestination `json:"destinations"`
+}
+
+// Describe offers the consent, and states the worst case.
+func (o *OvercommitOffer) Describe() string {
+	offer := fmt.Sprintf("With --overcommit, %d more would leave, because they fit at measured use.", o.More)
+	return strings.Join(append([]string{offer}, warnOfMemory(o.Destinations)...), " ")
+}
+
+// WarnOfMemory states the worst case of overcommitted destinations, and names those that would inflate balloons.
+func (p DrainPlan) WarnOfMemory() []string { return warnOfMemory(p.Destinations) }
+
+func warnOfMemory(destinations []DrainDestination) (sentences []string) {
+	var lacks, ballooned []string
+	for _, d := range destinations {
+		if d.Memory != nil && d.Memory.Share() > 1 {
+			excessGiB := (d.Memory.AllocatedMiB - d.Memory.UsableMiB) / 1024
+			lacks = append(lacks, fmt.Sprintf("%s would lack %.1f GiB (%s)", d.Host, excessGiB, d.Memory.DescribeShares()))
+		}
+		if d.InflatesBalloons {
+			ballooned = append(ballooned, d.Host)
+		}
+	}
+
+	if len(lacks) > 0 {
+		sentences = append(sentences, "If all guests then used their full size, "+names.ListFew(lacks)+", and the kernel could kill a VM.")
+	}
+	if len(ballooned) > 0 {
+		sentences = append(sentences, "Balloons would inflate on "+names.ListFew(ballooned)+", which can make guests swap. "+
+			"The host's manager sets that level, as with the node option ballooning-target.")
+	}
+	return sentences
 }

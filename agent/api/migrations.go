@@ -77,6 +77,8 @@ type MigrateRequest struct {
 	WithDisks bool   `json:"with_disks,omitempty"` // also copy the local disks of the VM
 	// DeleteSource deletes the old images as soon as their copies are confirmed.
 	DeleteSource bool `json:"delete_source,omitempty"`
+	// Overcommit lets the guest go to a host on which it only fits at measured use.
+	Overcommit bool `json:"overcommit,omitempty"`
 	// Offline permits the migration of a shut-off guest, and RestartContainers that of a running container.
 	// A running VM migrates live regardless.
 	Offline           bool `json:"offline,omitempty"`

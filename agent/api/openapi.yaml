@@ -486,6 +486,10 @@ paths:
         schema:
           type: boolean
       - in: query
+        name: overcommit
+        schema:
+          type: boolean
+      - in: query
         name: offline
         schema:
           type: boolean
@@ -2822,6 +2826,11 @@ components:
           type: number
         free_memory_mib:
           type: number
+        memory:
+          $ref: '#/components/schemas/MemoryUse'
+        inflates_balloons:
+          description: inflates_balloons is true if its manager would take memory from guests.
+          type: boolean
       required:
       - host
       - memory_share
@@ -2910,6 +2919,10 @@ components:
         more_with_force:
           description: how many VMs only a forced drain would move
           type: integer
+        with_overcommit:
+          allOf:
+          - $ref: '#/components/schemas/OvercommitOffer'
+          description: with_overcommit is missing unless that consent would move more VMs.
         repair:
           description: repair has migrations among the other hosts after which no VM stays for lack of capacity. They can be approved as a plan with the ID repair_id.
           items:
@@ -2967,6 +2980,9 @@ components:
           type: boolean
         offline:
           description: offline also moves the guests that are shut off.
+          type: boolean
+        overcommit:
+          description: overcommit lets guests go to hosts on which they only fit at measured use.
           type: boolean
         restart_containers:
           description: restart_containers also moves running containers, each with a restart.
@@ -3996,6 +4012,13 @@ components:
           type: boolean
         vms:
           type: integer
+        fits_at_measured_use:
+          description: fits_at_measured_use is true if VMs lack capacity only because they may boot at their full size. fits is then false.
+          type: boolean
+        memory:
+          allOf:
+          - $ref: '#/components/schemas/MemoryUse'
+          description: memory is that of the host now. It is missing for a zone.
         containers:
           description: containers need another host too.
           type: integer
@@ -4156,7 +4179,7 @@ components:
       - failover_at
       type: object
     MemoryUse:
-      description: MemoryUse says how much of a host's memory is in use, once its migrations have ended. Memory in huge pages is not part of it. Older agents do not report it.
+      description: MemoryUse says how much of a host's memory is allocated, needed and used, once its migrations have ended. Memory in huge pages is not part of it. Older agents do not report it.
       properties:
         usable_mib:
           description: 'usable_mib is what VMs may have: the memory less the reserve, and less what the host itself needs.'
@@ -4164,9 +4187,18 @@ components:
         allocated_mib:
           description: allocated_mib is what VMs and reservations have, whether or not they touch it.
           type: number
-        overcommit:
-          description: overcommit is how many times usable_mib may be allocated.
+        used_mib:
+          description: used_mib is what the guests have resident now. One that is not measured counts with its size. Older agents omit it.
           type: number
+        needed_mib:
+          description: needed_mib is what the guests may need, by their history and their sizes. Older agents omit it.
+          type: number
+        overcommit:
+          description: overcommit is how many times usable_mib may be allocated without an operator's consent.
+          type: number
+        has_no_ceiling:
+          description: has_no_ceiling is true if planner.memory_overcommit is unset.
+          type: boolean
       required:
       - usable_mib
       - allocated_mib
@@ -4265,6 +4297,9 @@ components:
           type: boolean
         delete_source:
           description: delete_source deletes the old images as soon as their copies are confirmed.
+          type: boolean
+        overcommit:
+          description: overcommit lets the guest go to a host on which it only fits at measured use.
           type: boolean
         offline:
           description: offline permits the migration of a shut-off guest, and restart_containers that of a running container. A running VM migrates live regardless.
@@ -4787,6 +4822,20 @@ components:
       - text
       - predicted_core_seconds
       - measured_core_seconds
+      type: object
+    OvercommitOffer:
+      description: OvercommitOffer says what a drain would do with the consent to overcommit memory.
+      properties:
+        more:
+          description: more is how many more VMs would leave.
+          type: integer
+        destinations:
+          items:
+            $ref: '#/components/schemas/DrainDestination'
+          type: array
+      required:
+      - more
+      - destinations
       type: object
     OverrideReply:
       description: OverrideReply says that an override is in the journal.
@@ -6708,6 +6757,19 @@ components:
           type: integer
         memory_mib:
           type: number
+        needed_mib:
+          description: needed_mib is what it counts for beside other guests. With full_size_cause, its use proves nothing, and that is its size.
+          type: number
+        full_size_cause:
+          enum:
+          - container
+          - huge_pages
+          - shared_memory
+          - balloon
+          - unmeasured
+          - booted
+          - swapping
+          type: string
         is_container:
           description: is_container is true for a container. Its vcpus and memory_mib are its limits, or else the size of its host.
           type: boolean

@@ -46,6 +46,13 @@ func (c Capacity) listShortZones() (zones []string) {
 	return zones
 }
 
+// HoldsAtMeasuredUse reports whether N+1 is not met only because restarted guests may take their full size.
+func (c Capacity) HoldsAtMeasuredUse() bool {
+	short := c.listShortHosts()
+	lacksMore := func(l Loss) bool { return slices.Contains(short, l.Name) && !l.FitsAtMeasuredUse }
+	return len(short) > 0 && len(c.Silent)+len(c.Unplaced)+len(c.NeededForQuorum) == 0 && !slices.ContainsFunc(c.Hosts, lacksMore)
+}
+
 // Summary says in one sentence whether the cluster can lose a host, and a zone.
 func (c Capacity) Summary() string {
 	needed, zones := c.listShortHosts(), c.listShortZones()
@@ -74,6 +81,9 @@ func (c Capacity) Summary() string {
 		return "N+1 holds except for VMs that a pin, a host rule, anti-affinity, or local disks or devices tie to their hosts: " + names.ListFew(tied) + "."
 	case len(needed) == 0:
 		return "N+1 OK: the cluster can tolerate the failure of any single host."
+	case c.HoldsAtMeasuredUse():
+		return "N+1 holds only at measured use: after the failure of " + names.ListFew(needed) +
+			", its guests do not fit if they boot at full size, as Windows does."
 	case len(needed) > 3:
 		return fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed))
 	}
@@ -192,12 +202,15 @@ func (l Loss) ExplainDrain() (sentences []string) {
 
 // Explain says in whole sentences what else bears on the drain.
 func (p DrainPlan) Explain() (sentences []string) {
-	sentences = slices.Concat(p.describeDestinations(), explainPeaks(p.Peaks, "during the drain", true), p.HA.Explain())
+	sentences = slices.Concat(p.describeDestinations(), p.WarnOfMemory(), explainPeaks(p.Peaks, "during the drain", true), p.HA.Explain())
 	if len(p.During) > 0 {
 		sentences = append(sentences, "These hosts are drained at the same time, and take no VM: "+strings.Join(p.During, ", ")+".")
 	}
 	if len(p.Repair) > 0 {
 		sentences = append(sentences, p.describeRepair())
+	}
+	if p.WithOvercommit != nil {
+		sentences = append(sentences, p.WithOvercommit.Describe())
 	}
 	if p.MoreWithForce > 0 {
 		sentences = append(sentences, fmt.Sprintf("With --force, %d more would leave. It fills hosts to their limit, as `headroom capacity` "+

@@ -34,6 +34,9 @@ type VM struct {
 	State     string  `json:"state"`
 	VCPUs     int     `json:"vcpus"`
 	MemoryMiB float64 `json:"memory_mib"`
+	// NeededMiB is what it counts for beside other guests. With FullSizeCause, its use proves nothing, and that is its size.
+	NeededMiB     float64 `json:"needed_mib,omitempty"`
+	FullSizeCause string  `json:"full_size_cause,omitempty" schema:"enum: [container, huge_pages, shared_memory, balloon, unmeasured, booted, swapping]"`
 	// IsContainer is true for a container. Its vcpus and memory_mib are its limits, or else the size of its host.
 	IsContainer bool `json:"is_container,omitempty"`
 	// PeakMemoryMiB is what a container counts for in N+1, drains and leases.

@@ -27,6 +27,8 @@ type Config struct {
 	// positions lets Check name the line of a value. It is nil for a Config that does
 	// not come from a file.
 	positions *keyPositions
+	// hasOvercommitKey is true if the file has planner.memory_overcommit.
+	hasOvercommitKey bool
 	// binding is what BindingLimits returns.
 	binding []string
 }

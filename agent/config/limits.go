@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -19,7 +20,24 @@ func (c *Config) limitsAtDefault() []string {
 
 // UnsetLimits returns the keys of section planner whose default value would have a further effect if it were written.
 func (c *Config) UnsetLimits() []string {
-	return slices.DeleteFunc(c.listUnchangedLimits(), func(key string) bool { return slices.Contains(c.binding, key) })
+	keys := slices.DeleteFunc(c.listUnchangedLimits(), func(key string) bool { return slices.Contains(c.binding, key) })
+	if !c.HasMemoryCeiling() {
+		keys = append(keys, overcommitKey)
+	}
+	return keys
+}
+
+const overcommitKey = "memory_overcommit"
+
+// HasMemoryCeiling reports whether planner.memory_overcommit is set.
+func (c *Config) HasMemoryCeiling() bool { return c.hasOvercommitKey || c.Planner.MemoryOvercommit > 1 }
+
+// LocateMemoryCeiling returns the file and the line of planner.memory_overcommit; empty: no file has it.
+func (c *Config) LocateMemoryCeiling() string {
+	if !c.positions.hasPlannerKey(overcommitKey) {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", c.positions.file, c.positions.lineOfKey("planner."+overcommitKey))
 }
 
 // ObsoleteKeys returns the keys of section planner that have no effect.
@@ -58,6 +76,7 @@ func (o *keyPositions) idleKeysOfOldFile() []string {
 
 // findBindingLimits notes the limits that bind although they have their default values.
 func (c *Config) findBindingLimits() {
+	c.hasOvercommitKey = c.positions.hasPlannerKey(overcommitKey)
 	if c.positions.idleKeysOfOldFile() == nil {
 		c.binding = c.limitsAtDefault()
 	}
@@ -75,6 +94,11 @@ func (c *Config) reloadBindingLimits(next *Config) (changed []string) {
 		}
 	}
 	c.binding = next.binding
+
+	if c.hasOvercommitKey != next.hasOvercommitKey && c.Planner.MemoryOvercommit == next.Planner.MemoryOvercommit {
+		c.hasOvercommitKey = next.hasOvercommitKey
+		changed = append(changed, "planner."+overcommitKey)
+	}
 	return changed
 }
 

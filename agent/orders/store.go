@@ -36,6 +36,8 @@ type Drain struct {
 	DeleteSource bool `json:"delete_source,omitempty"`
 	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
+	// Overcommit is as in api.DrainRequest.
+	Overcommit bool `json:"overcommit,omitempty"`
 	// Offline moves shut-off guests too, and RestartContainers running containers.
 	Offline           bool `json:"offline,omitempty"`
 	RestartContainers bool `json:"restart_containers,omitempty"`

@@ -31,6 +31,9 @@ func (c *Cluster) PublishDigest(host planner.Host, hasVMs bool, now time.Time) {
 	if u := own.Use; u != nil {
 		d.Use = mesh.DigestUse{Usable: mesh.SizeOf(float64(u.Usable)), Allocated: mesh.SizeOf(float64(u.Allocated)),
 			LargestVM: mesh.SizeOf(float64(u.LargestVM)), CPUShare: pressureByte(u.CPUShare)}
+		if u.Needed < u.Allocated {
+			d.Use.Needed = mesh.SizeOf(float64(u.Needed))
+		}
 		if u.Spreads {
 			d.Flags |= mesh.FlagSpreads
 		}
@@ -85,7 +88,7 @@ func useOf(d *mesh.Digest) *planner.HostUse {
 		return nil
 	}
 	return &planner.HostUse{Usable: planner.MiB(u.Usable.MiB()), Allocated: planner.MiB(u.Allocated.MiB()),
-		LargestVM: planner.MiB(u.LargestVM.MiB()), CPUShare: float64(u.CPUShare) / 100,
+		Needed: planner.MiB(u.Needed.MiB()), LargestVM: planner.MiB(u.LargestVM.MiB()), CPUShare: float64(u.CPUShare) / 100,
 		Spreads: d.Flags&mesh.FlagSpreads != 0, AwaitsDrain: d.Flags&mesh.FlagAwaitsDrain != 0}
 }
 

@@ -62,6 +62,8 @@ type Domain struct {
 	AllocatesHugePages bool
 	// HasSharedMemory means that its memory is a file or shared, so that reading an unused page allocates it.
 	HasSharedMemory bool
+	// HasAutoBalloon is true if its manager may take memory from it: see HostInfo.BalloonTarget.
+	HasAutoBalloon bool `json:"-"`
 	// Macvtaps are those of Taps that count as the guest does: what they receive, it receives.
 	Macvtaps []string
 	// CPUModel is the host CPU that the VM needs (host-passthrough); "" for any.

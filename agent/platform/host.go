@@ -48,6 +48,8 @@ type HostInfo struct {
 	Processor string
 	// SecurityModels are those with which libvirt confines VMs, such as "apparmor".
 	SecurityModels []string
+	// BalloonTarget is the share of its memory in use from which the manager inflates balloons; 0: it does not.
+	BalloonTarget float64 `json:"-"`
 }
 
 // Node is one NUMA node of a host.

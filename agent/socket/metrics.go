@@ -33,6 +33,8 @@ var (
 	descCapacity   = newDesc("host_cpu_capacity_cores", "CPU capacity of the host.")
 	descDemand     = newDesc("host_cpu_demand_cores", "CPU demand of all VMs and containers.")
 	descUsable     = newDesc("host_memory_usable_bytes", "Memory usable by VMs, excluding huge pages.")
+	descNeeded     = newDesc("host_memory_needed_bytes", "Memory that VMs, containers and reservations may need, by their history and sizes.")
+	descUsedMemory = newDesc("host_memory_used_bytes", "Memory resident in VMs and containers, before the savings of KSM.")
 	descAllocated  = newDesc("host_memory_allocated_bytes", "Memory allocated to VMs, containers and reservations.")
 	descFree       = newDesc("host_memory_free_bytes", "Memory that is free or reclaimable from caches.")
 	descWait       = newDesc("host_run_queue_wait_core_seconds_total", "Run-queue wait of all guests since the agent started.")
@@ -112,6 +114,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if use := s.Host.MemoryUse; use != nil {
 		gauge(descUsable, use.UsableMiB*units.MiB)
 		gauge(descAllocated, use.AllocatedMiB*units.MiB)
+		gauge(descNeeded, *use.NeededMiB*units.MiB)
+		gauge(descUsedMemory, *use.UsedMiB*units.MiB)
 		gauge(descFree, s.Host.MemoryFree*units.MiB)
 	}
 	counter(descWait, s.Host.WaitSeconds)

@@ -48,11 +48,15 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	need := planner.NeedOf(vm, host)
 	need.Drain, need.Operator = true, true // the destination may fill up to its HIGH, and a pause does not count
 	// Where an operator puts a VM, it is at home.
-	if !host.Draining && !slices.Equal(candidates, []planner.HostID{vm.Home.Host}) {
+	isReturn := slices.Equal(candidates, []planner.HostID{vm.Home.Host})
+	if !host.Draining && !isReturn {
 		need.Home = planner.Home{}
 	}
 	if host.Draining && host.Drain.Forced {
 		need.SourceLoad = 1
+	}
+	if r.Overcommit || isReturn && vm.Home.Overcommit {
+		need.Overcommit = planner.OvercommitAnywhere
 	}
 	need.AllowAnyTraffic()
 	offers := s.opts.Cluster.Probe(ctx, need, candidates)
@@ -150,7 +154,7 @@ func (s *Source) migrateOffline(ctx context.Context, guest planner.VM, candidate
 			"migrate it and start it again", api.ErrConflict, guest.Name)
 	}
 	home := planner.NeedOf(guest, s.opts.View().Host).Home // set during a drain, so that the guest returns
-	placement := s.opts.Offline.Probe(ctx, guest, candidates, offline.Options{Home: home})
+	placement := s.opts.Offline.Probe(ctx, guest, candidates, offline.Options{Home: home, Overcommit: r.Overcommit})
 	if len(placement.Obstacles) > 0 {
 		return api.MigrateReply{}, fmt.Errorf("%w: %s %s", api.ErrConflict, guest.Name, placement.Obstacles[0].Text)
 	}

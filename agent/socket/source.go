@@ -22,6 +22,7 @@ import (
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
+	"headroom/agent/internal/resource"
 	"headroom/agent/internal/safety/accepted"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
@@ -29,6 +30,7 @@ import (
 	"headroom/agent/peers"
 	"headroom/agent/platform"
 	"headroom/agent/records"
+	"headroom/agent/vms"
 	"headroom/bpf"
 	"headroom/mesh"
 	"headroom/planner"
@@ -126,6 +128,8 @@ type Options struct {
 	StartMigration func(ctx context.Context, vm planner.VM, to []planner.HostID) error
 	// DescribeVM converts the current state of a VM for the planner; nil: the last inventory is used.
 	DescribeVM func(*platform.Domain) planner.VM
+	// FindMemoryNeed may be nil.
+	FindMemoryNeed func(*vms.VM) (float64, resource.FullSizeCause)
 	// RequestInventory asks for a new list of the VMs; nil: the last one is used.
 	RequestInventory func()
 	// Relearn forecasts the next day of a VM anew, from its history.

@@ -158,10 +158,7 @@ func (s *Source) hostStatus(v *View, outlook planner.Outlook) api.Host {
 		Leases: len(host.Leases), Incoming: len(host.Incoming), Outgoing: len(host.Outgoing),
 	}
 	out.VMs, out.Containers = host.CountGuests()
-	if use := host.Use(); use.Usable > 0 {
-		out.MemoryUse = &api.MemoryUse{UsableMiB: math.Round(float64(use.Usable)), AllocatedMiB: float64(use.Allocated),
-			Overcommit: max(1, host.MemoryOvercommit)}
-	}
+	out.MemoryUse = describeMemory(host)
 	if p := v.Measured.CPUPressure; p != nil {
 		out.PSICPUSome10 = 100 * p.Some10
 	}

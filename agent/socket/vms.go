@@ -140,6 +140,10 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 		MajorFaultsPerS: api.KnownOrNil(r.MajorFaults), SwitchesPerS: api.KnownOrNil(r.Switches), RSSMiB: api.KnownOrNil(v.ResidentMiB),
 		DirtyBps: api.KnownOrNil(v.DirtyRate), Job: dom.Job, Absent: v.Absent, Pin: dom.Metadata.Pin,
 	}
+	if s.opts.FindMemoryNeed != nil {
+		need, cause := s.opts.FindMemoryNeed(v)
+		out.NeededMiB, out.FullSizeCause = need, string(cause)
+	}
 	if dom.IsContainer() {
 		out.IsContainer, out.PeakMemoryMiB = true, v.AllocatedMiB()
 	}

@@ -33,6 +33,8 @@ type Model struct {
 	State    []byte    `json:"state"`
 	// Surges tell the VM's bursts from demand that lasts.
 	Surges []predict.Surge `json:"surges,omitempty"`
+	// Memory is only in the model of the CPU. Older agents send none.
+	Memory *MemoryPast `json:"memory,omitempty"`
 	// CoreSpeed is that of the host that sends it. Older agents send none.
 	CoreSpeed float64 `json:"core_speed,omitempty"`
 	// CoreRatio is set by the receiver: how many of its cores do the work of one of the sender's. 0 counts as 1.
@@ -50,7 +52,9 @@ func modelBlob(vm string, r Resource) string { return modelBlobs + r.String() + 
 func (m *Monitor) newVM(dom platform.Domain) (*trackedVM, error) {
 	v := newUnmeasuredVM(dom)
 	now := time.Now()
-	if left := m.opts.Forecast.BootTime.Duration - m.ageOf(dom); left > 0 {
+	age := m.ageOf(dom)
+	v.Memory.BootedAt = now.Add(-age)
+	if left := m.opts.Forecast.BootTime.Duration - age; left > 0 {
 		v.bootsUntil = now.Add(left)
 	}
 	if m.hasDomains && !dom.Incoming && !dom.IsPrelaunch {
@@ -64,11 +68,15 @@ func (m *Monitor) newVM(dom platform.Domain) (*trackedVM, error) {
 	for r := range resourceCount {
 		if saved, ok := m.loadModel(dom.ID, r); ok {
 			m.useModel(v, saved, now)
+			if saved.Memory != nil && saved.Memory.PID == dom.PID && age >= now.Sub(saved.At) {
+				v.importMemoryPast(saved.Memory, saved.At)
+			}
 		}
 	}
 	for _, received := range m.waiting {
 		if received.VM == dom.ID {
 			m.useModel(v, received, now)
+			v.noteArrival(received)
 			v.bootsUntil, v.startedAt = time.Time{}, time.Time{}
 		}
 	}
@@ -109,7 +117,7 @@ func (m *Monitor) ageOf(dom platform.Domain) time.Duration {
 	if m.hasDomains {
 		return 0
 	}
-	return m.opts.Forecast.BootTime.Duration
+	return weekSteps * farInterval
 }
 
 // loadModel reads a model that was saved when the agent stopped.
@@ -180,6 +188,7 @@ func (m *Monitor) ReceiveModel(received Model) {
 	received.At = now // the clock of the other host may differ
 	if v := m.vms[received.VM]; v != nil {
 		m.useModel(v, received, now)
+		v.noteArrival(received)
 		v.startedAt = time.Time{}
 		v.bootsUntil, v.settlesUntil = time.Time{}, now.Add(settleTime)
 		return
@@ -250,6 +259,9 @@ func (v *trackedVM) marshalModels() ([]Model, error) {
 			continue
 		}
 		models = append(models, Model{VM: v.Domain.ID, Resource: Resource(r), At: time.Now(), State: state, Surges: v.surges[r].Surges()})
+		if Resource(r) == CPU {
+			models[0].Memory = v.exportMemoryPast(time.Now())
+		}
 	}
 	return models, errors.Join(errs...)
 }

@@ -25,6 +25,7 @@ type VM struct {
 	TotalWait     float64 // run-queue wait since the agent found the VM, in core-seconds
 	ResidentMiB   float64
 	DirtyRate     float64 // bytes/s, when last measured
+	Memory        resource.MemoryEvidence
 	// Usage has the time that it loses to contention, and what else the resource model knows of it.
 	Usage resource.Guest
 
@@ -73,6 +74,7 @@ type trackedVM struct {
 	missed   int     // samples that are missing before the last one
 	elapsed  float64 // seconds between the last two samples
 
+	memory         memoryMeter
 	container      containerMeter
 	hasMemoryLimit bool // of a container
 

@@ -47,7 +47,7 @@ VMs and the forecasts of the next day.`,
 }
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
-	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
+	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY(ALLOC/USED)", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
 	hosts := display.DescribeHosts(&c, time.Now())
 	slices.SortStableFunc(hosts, func(a, b display.Host) int { return natural.Compare(a.Name, b.Name) })
 	for _, h := range hosts {

@@ -49,6 +49,7 @@ These guests only move with a flag:
   shut-off guests and templates   --offline
   running containers              --restart-containers (under a manager)
   VMs too busy to converge        --allow-throttling or --max-downtime
+  VMs that fit only by their use  --overcommit
 
 With libvirt, the old disk images stay on this host unless you add --delete-source.
 With --allow-throttling on libvirt, QEMU can crash if a copy of local disks is aborted.

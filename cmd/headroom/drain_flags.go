@@ -18,7 +18,12 @@ func addDrainFlags(flags *pflag.FlagSet, r *api.DrainRequest) {
 	flags.BoolVar(&r.RestartContainers, "restart-containers", false, "also move running containers, each with a restart")
 	flags.BoolVar(&r.AllowThrottling, "allow-throttling", false, "slow down busy VMs until their migrations converge; risky with local disks")
 	cli.AddMilliseconds(flags, &r.MaxDowntimeMS, "max-downtime", "maximum downtime of a busy VM")
+	addOvercommitFlag(flags, &r.Overcommit)
 	flags.BoolVar(&r.Force, "force", false, "fill other hosts to their limit, and suspend anti-affinity until the VMs return")
+}
+
+func addOvercommitFlag(flags *pflag.FlagSet, isSet *bool) {
+	flags.BoolVar(isSet, "overcommit", false, "allow a destination on which a guest's memory only fits at measured use")
 }
 
 // addOverrideFlags adds the exceptions from the verdict before a reboot.

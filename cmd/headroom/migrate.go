@@ -81,6 +81,7 @@ func (c *migrateCmd) newCommand() *cobra.Command {
 	flags.BoolVar(&c.request.WithDisks, "with-disks", false, "copy the disks that only this host has")
 	addDeleteSourceFlag(flags, &c.request.DeleteSource)
 	flags.BoolVar(&c.request.Offline, "offline", false, "migrate the guest even if it is shut off or a template")
+	addOvercommitFlag(flags, &c.request.Overcommit)
 	flags.BoolVar(&c.request.RestartContainers, "restart-containers", false, "migrate a running container by restarting it")
 	flags.BoolVar(&c.request.AllowThrottling, "allow-throttling", false, "slow down a busy VM until its migration converges; risky with local disks")
 	cli.AddDuration(flags, &c.maxDowntime, "max-downtime", 0, "maximum downtime of a busy VM, up to 10m; 0: as configured")

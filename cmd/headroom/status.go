@@ -238,8 +238,12 @@ func memoryLine(h api.Host) string {
 	if u == nil {
 		return fmt.Sprintf("%s of %s free", display.Memory(h.MemoryFree), display.Memory(h.MemoryMiB))
 	}
-	return fmt.Sprintf("%s allocated to VMs (%s of %s usable); the kernel reports %s available",
-		display.MemoryShare(u), display.Memory(u.AllocatedMiB), display.Memory(u.UsableMiB), display.Memory(h.MemoryFree))
+
+	text := u.DescribeShares() + " of " + display.Memory(u.UsableMiB)
+	if u.NeededMiB != nil {
+		text += "; the guests may need " + display.Memory(*u.NeededMiB)
+	}
+	return text + "; the kernel reports " + display.Memory(h.MemoryFree) + " available"
 }
 
 func forecastLine(h api.Host) string {

@@ -41,7 +41,8 @@ ranks all VMs of the cluster by it.
 The table also has the running containers under a manager. Their MEMORY is their
 limit, and NOTE has the peak with which they count in N+1 and drains.
 
-With --verbose, RESIDENT is the memory that a VM occupies on the host, and WAIT the time that
+With --verbose, RESIDENT is the memory that a VM occupies on the host. NEEDED is what it
+counts for beside other guests, with the cause if that is its full size. WAIT is the time that
 it had to wait for a CPU. P50 and P90 are quantiles of the forecast peak.
 GUARD is what keeps the VM from running on two hosts when it moves: paused-copy means
 that its copy waits until it has stopped here. A VM without a guard is never moved
@@ -151,9 +152,9 @@ var vmOrders = map[string]func(a, b api.VM) int{
 func listVMSortKeys() string { return names.Choices(slices.Sorted(maps.Keys(vmOrders))) }
 
 var vmColumns = columns{
-	all: []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "RESIDENT(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)",
+	all: []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "RESIDENT(MiB)", "NEEDED(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)",
 		"METHOD", "MODE", "GUARD", "IOPS", "LOST", "NOTE"},
-	details: []string{"RESIDENT(MiB)", "WAIT(cores)", "P50(cores)", "P90(cores)", "METHOD", "MODE", "GUARD", "IOPS"},
+	details: []string{"RESIDENT(MiB)", "NEEDED(MiB)", "WAIT(cores)", "P50(cores)", "P90(cores)", "METHOD", "MODE", "GUARD", "IOPS"},
 }
 
 func vmCells(v *api.VM) []string {
@@ -182,7 +183,7 @@ func vmCells(v *api.VM) []string {
 		guard = "paused-copy"
 	}
 	return []string{cellEscapes.Replace(v.Name), v.State, itoa(v.VCPUs), display.MiB(v.MemoryMiB),
-		display.Optional(v.RSSMiB, "%.0f"), used, wait,
+		display.Optional(v.RSSMiB, "%.0f"), display.MemoryNeed(v.NeededMiB, v.FullSizeCause), used, wait,
 		display.OptionalCores(v.PeakP50Cores), display.OptionalCores(v.PeakP90Cores), display.OrAbsent(v.Method), v.Mode, display.OrAbsent(guard),
 		display.IfKnown(v.DiskIOPS, display.IOPS), display.Loss(v.Loss), display.OrAbsent(note)}
 }

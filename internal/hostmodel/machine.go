@@ -23,6 +23,7 @@ type Machine struct {
 
 	own, idle             Need
 	busySeconds           float64
+	mergedMiB             float64
 	usedMiB, swapMiB      float64
 	devices               []*device // Host.Disk first
 	ports                 []*port
@@ -77,6 +78,7 @@ type Process struct {
 
 	need                    Need
 	cpu                     CPUShare
+	wasCopied               bool
 	qemuSeconds             float64
 	residentMiB, balloonMiB float64
 	majorFaults             float64
@@ -137,7 +139,8 @@ func (p *Process) isRunning() bool { return p.State == Running || p.State == Cop
 func (p *Process) updateNeed(at time.Time) {
 	need := evaluateNeed(p.Need, at)
 	need.Threads = min(p.VCPUs, need.Threads+p.Demand)
-	need.MemoryMiB = min(p.MemoryMiB, cmp.Or(need.MemoryMiB, p.MemoryMiB))
+	p.noteCopy()
+	need.MemoryMiB = p.Memory.FindOccupied(at, p.MemoryMiB, cmp.Or(need.MemoryMiB, p.MemoryMiB), p.wasCopied)
 	switch p.State {
 	case Running, Copying:
 		p.need = need

@@ -16,8 +16,10 @@ const (
 // and the host sees no pressure. Otherwise the host swaps, to a device of its own, and the guest sees nothing.
 func (m *Machine) serveMemory(seconds float64) {
 	needed := 0.0
+	m.mergedMiB = 0
 	for _, p := range m.Processes {
-		needed += p.need.MemoryMiB
+		needed += p.need.MemoryMiB - p.findMergedMiB()
+		m.mergedMiB += p.findMergedMiB()
 	}
 	resident := servedShare(cmp.Or(m.BalloonsAt, 1)*m.MemoryMiB-m.own.MemoryMiB, needed)
 	stalled := 1 - 1/(1+swapPenalty*(1-resident))

@@ -30,7 +30,8 @@ func (m *Machine) Status() host.Status {
 	s := host.Status{
 		CPU: host.CPU{Online: int(threads), Threads: int(threads), Physical: int(m.Cores),
 			Cores: m.Cores + host.SecondThread*(threads-m.Cores), Busy: toDuration(m.busySeconds)},
-		Memory:      host.Memory{TotalMiB: m.MemoryMiB, CapacityMiB: m.MemoryMiB, AvailableMiB: max(0, m.MemoryMiB-m.usedMiB), SwapUsedMiB: m.swapMiB},
+		Memory: host.Memory{TotalMiB: m.MemoryMiB, CapacityMiB: m.MemoryMiB, AvailableMiB: max(0, m.MemoryMiB-m.usedMiB), SwapUsedMiB: m.swapMiB,
+			MergedMiB: m.mergedMiB},
 		CPUPressure: new(m.cpuStall), MemoryPressure: new(m.memoryStall), IOPressure: new(m.ioStall),
 	}
 	for _, d := range m.devices {
@@ -105,7 +106,9 @@ func (p *Process) CompleteSample(s *bpf.Sample) {
 }
 
 // GuestMiB returns the memory that the balloon leaves to the guest.
-func (p *Process) GuestMiB() float64 { return p.MemoryMiB - math.Floor(p.balloonMiB) }
+func (p *Process) GuestMiB() float64 {
+	return p.MemoryMiB - math.Floor(max(p.balloonMiB, p.Memory.BalloonMiB))
+}
 
 // MemoryStats returns what the guest reports; false: it does not run.
 func (p *Process) MemoryStats() (platform.MemoryStats, bool) {

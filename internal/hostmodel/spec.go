@@ -80,7 +80,8 @@ type Condition struct {
 // Workload describes a VM.
 type Workload struct {
 	// Need is a pure function, and may be nil. Its Threads come on top of the CPU demand that the VM was started with.
-	Need func(time.Time) Need
+	Need   func(time.Time) Need
+	Memory GuestMemory
 	// Disks and NICs divide its traffic. Without any, it has one at DefaultLocation and one on DefaultBridge.
 	// Set them before the VM starts.
 	Disks, NICs []Attachment

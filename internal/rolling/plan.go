@@ -198,6 +198,9 @@ func listObstacles(plan *api.DrainPlan) (obstacles []string) {
 	if len(plan.Repair) > 0 {
 		obstacles = append(obstacles, "`headroom drain --dry-run` for it offers migrations that free enough capacity")
 	}
+	if plan.WithOvercommit != nil {
+		obstacles = append(obstacles, strings.TrimSuffix(plan.WithOvercommit.Describe(), "."))
+	}
 	if plan.MoreWithForce > 0 {
 		obstacles = append(obstacles, fmt.Sprintf("--force would move %d more", plan.MoreWithForce))
 	}

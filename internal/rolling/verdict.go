@@ -70,6 +70,9 @@ func (c *Conductor) listWarnings(plan *api.DrainPlan) (warnings []string) {
 			warnings = append(warnings, o.Text)
 		}
 	}
+	for _, sentence := range plan.WarnOfMemory() {
+		warnings = append(warnings, strings.TrimSuffix(sentence, "."))
+	}
 	return warnings
 }
 

@@ -16,8 +16,9 @@ type Absence struct {
 	// EndsIn is when the host is expected to take VMs again; 0: that is not known.
 	EndsIn time.Duration `json:"ends_in_ns,omitempty"`
 	// OrderedAt decides between drains that need the same room: the earlier one gets it.
-	OrderedAt time.Time `json:"ordered_at"`
-	Forced    bool      `json:"forced,omitempty"`
+	OrderedAt  time.Time `json:"ordered_at"`
+	Forced     bool      `json:"forced,omitempty"`
+	Overcommit bool      `json:"overcommit,omitempty"`
 }
 
 // horizon is how far all answers look ahead.
@@ -71,6 +72,9 @@ func (c *Cluster) listLeavingUnits(h *host, t turn) (out []*unit) {
 		if vm := &h.VMs[i]; !vm.Arrives && vm.Need.Profile != nil && vm.DrainStays == "" && !c.isExpected[vm.Need.VM] {
 			u := h.newUnit(vm)
 			u.fill, u.mayShare, u.turn = max(fill, u.ownShare()), h.Absence.Forced, t
+			if h.Absence.Overcommit {
+				u.allowOvercommit()
+			}
 			out = append(out, u)
 		}
 	}

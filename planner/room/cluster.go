@@ -21,7 +21,10 @@ type Cluster struct {
 	payback    time.Duration // the mean of the hosts that have VMs
 	compare    Comparer
 	space      SpaceLookup
-	changes    int // counts the scenarios that were applied, so that what each adds has its own IDs
+	basis      memoryBasis
+	// hasUnneededMemory is false if all guests need their full size.
+	hasUnneededMemory bool
+	changes           int // counts the scenarios that were applied, so that what each adds has its own IDs
 }
 
 // NewCluster returns the cluster of some sheets. CPU is counted in cores of the given speed, as
@@ -52,6 +55,7 @@ func averagePayback(reports []*Sheet) time.Duration {
 func (c *Cluster) setHosts(hosts []*host) {
 	c.hosts, c.open, c.closed, c.isExpected = hosts, nil, nil, map[planner.VMID]bool{}
 	for _, h := range hosts {
+		c.hasUnneededMemory = c.hasUnneededMemory || h.hasUnneededMemory()
 		if h.Closed == "" {
 			c.open = append(c.open, h)
 		} else {
@@ -257,8 +261,9 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 		}
 	}
 	usable := planner.Capacity{CPU: planner.Cores(h.load.Limits[risk.CPU]), Memory: h.Memory}
-	used := planner.Capacity{CPU: planner.Cores(h.load.Demand.At(risk.CPU, risk.Present)), Memory: h.Memory - h.free[0]}
+	used := planner.Capacity{CPU: planner.Cores(h.load.Demand.At(risk.CPU, risk.Present)), Memory: h.Memory - h.findMostFree()}
 	crowding := c.policy.CrowdingPrice((h.peak+h.load.Share(risk.Present, demand))/2) + c.policy.PlacementPrice(usable, used, use)
+	crowding += c.priceExcess(h, use.Memory)
 	o.cost = o.risk + float64(crowding) - float64(o.preferences)*float64(c.policy.PreferenceCores)*risk.PresentSeconds
 	return o
 }

@@ -22,6 +22,8 @@ type DrainRequest struct {
 	OrderedAt time.Time
 	// Forced lets the drain fill hosts to their limit and suspend anti-affinity, as far as it must.
 	Forced bool
+	// Overcommit lets VMs go where they only fit at measured use, as far as they must.
+	Overcommit bool
 	// IsOptional is true if no operator asked for the drain. It then sends no VM where that would do harm.
 	IsOptional bool
 	// PlacesWaiting gives a place also to the VMs that wait for something.
@@ -37,6 +39,7 @@ func (h *host) newDrainRequest() DrainRequest {
 	r := DrainRequest{Host: h.ID, Lasts: DefaultAbsence}
 	if a := h.Absence; a != nil && a.BeginsIn == 0 {
 		r.OrderedAt, r.Forced, r.Lasts = a.OrderedAt, a.Forced, cmp.Or(a.EndsIn, DefaultAbsence)
+		r.Overcommit = a.Overcommit
 	}
 	return r
 }
@@ -188,9 +191,10 @@ func (p *packing) closeHost(h *host, why string) {
 
 // concession is what a drain gives up so that more VMs leave.
 type concession struct {
-	fillsUp   bool // hosts are filled to their limit
-	separates bool // VMs that must stay together may go to different hosts
-	shares    bool // anti-affinity is suspended
+	fillsUp     bool // hosts are filled to their limit
+	separates   bool // VMs that must stay together may go to different hosts
+	shares      bool // anti-affinity is suspended
+	overcommits bool // VMs count with their needs
 }
 
 // packWithConcessions gives up as little as lets most VMs leave. An ordinary drain gives up affinity alone, because it is
@@ -201,6 +205,12 @@ func (d *drain) packWithConcessions() (best *packing) {
 	if d.Forced {
 		steps = []concession{{}, {fillsUp: true}, {fillsUp: true, separates: true}, {fillsUp: true, shares: true},
 			{fillsUp: true, separates: true, shares: true}}
+	}
+	if d.Overcommit {
+		for i := range steps {
+			steps[i].overcommits = true
+		}
+		steps = slices.Insert(steps, 0, concession{})
 	}
 	fewest := 0
 	for _, step := range steps {
@@ -270,6 +280,9 @@ func (d *drain) listUnits(step concession) []*unit {
 	for _, alone := range d.own {
 		u := *alone
 		u.fill, u.mayShare = max(d.plan.fill, u.ownShare()), step.shares
+		if step.overcommits {
+			u.allowOvercommit()
+		}
 		if step.fillsUp {
 			u.fill = max(1, u.fill)
 		}

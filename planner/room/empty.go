@@ -36,7 +36,8 @@ func (s *Sheet) WhenEmpty() *Sheet {
 	for size, free := range out.FreeMemory {
 		out.FreeMemory[size] = max(0, free)
 	}
-	out.FreeMemory[0] = s.Memory
+	out.Usable = s.Usable
+	out.clearMemory(s.Unneeded == nil)
 	return out
 }
 

@@ -179,6 +179,9 @@ func (d *drain) placeOnHost(p *packing, u unit, name string) (refusal string) {
 	}
 	u.fill = max(1, d.plan.fill, u.ownShare())
 	u.mayShare = d.Forced
+	if d.Overcommit {
+		u.allowOvercommit()
+	}
 	if p.answers.compare != nil {
 		p.answers.askUnanswered([]Question{u.newQuestion(u.vms[0], hosts[i].ID)})
 	}

@@ -45,7 +45,7 @@ func (p *packing) explainHost(u *unit, h *host) string {
 		return why
 	}
 	if !h.hasMemoryFor(u.needs...) {
-		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB})
+		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB, Overcommit: u.needs[0].Overcommit})
 	}
 	if why := p.whyNoSpace(h, u.needs...); why != "" {
 		return why
@@ -259,6 +259,9 @@ func (p *packing) listRefusals(u *unit, hosts []*host) string {
 		why := p.explainHost(u, h)
 		if p.changed[h.Sheet] != nil && p.whyForbidden(u, h) == "" {
 			why += " with the other VMs that go there"
+		}
+		if p.fitsWithConsent(u, h) {
+			why += " (it fits with --overcommit)"
 		}
 		parts = append(parts, h.Name+": "+why)
 	}

@@ -71,7 +71,7 @@ type Remainder struct {
 // SumWithout returns what the hosts that take VMs have without some of them.
 func (c *Cluster) SumWithout(off ...planner.HostID) (left Remainder) {
 	for _, h := range c.hosts {
-		left.FreeMemory -= h.Memory - h.free[0]
+		left.FreeMemory -= h.Memory - c.findFree(h)
 		if h.Closed == "" && !slices.Contains(off, h.ID) {
 			left.Cores += planner.Cores(h.load.Limits[risk.CPU])
 			left.FreeMemory += h.Memory

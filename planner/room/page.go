@@ -226,6 +226,10 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	if o := s.Overcommit; o != nil {
 		ok = ok && isAmount(max(o.Unallocated, -o.Unallocated, o.Unoccupied, -o.Unoccupied))
 	}
+	if s.Unneeded != nil {
+		ok = ok && isAmount(max(*s.Unneeded, -*s.Unneeded))
+	}
+	ok = ok && isAmount(s.Usable) && isAmount(s.BalloonTarget) && isAmount(s.BalloonLimit)
 	s.Expected = lists.First(s.Expected, MaxExpected)
 	for _, holds := range [][]Hold{s.Holds, s.Expected} {
 		for i := range holds {
@@ -243,6 +247,7 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	for i := range s.VMs {
 		vm := &s.VMs[i]
 		profile := vm.Need.Profile
+		vm.Resident = max(0, min(vm.Resident, vm.Need.Memory))
 		vm.Need, vm.Stays = Outline(&vm.Need), CutText(vm.Stays, maxText)
 		vm.DrainStays, vm.DrainWaits = CutText(vm.DrainStays, maxText), CutText(vm.DrainWaits, maxText)
 		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile

@@ -34,7 +34,14 @@ type Sheet struct {
 	Pools        []string            `json:"pools,omitempty"`
 	Networks     []string            `json:"networks,omitempty"`
 	NUMANodes    []planner.NUMANode  `json:"numa_nodes,omitempty"`
-	// Overcommit is nil unless the host overcommits memory.
+	// Usable is Memory without overcommit. An older agent leaves it 0.
+	Usable planner.MiB `json:"usable_mib,omitempty"`
+	// Unneeded is the ordinary memory beside the guests' needs. It is nil if the host has a ceiling, or an older agent.
+	Unneeded *planner.MiB `json:"unneeded_mib,omitempty"`
+	// BalloonTarget is as in planner.Host. BalloonLimit is the use at which balloons have made guests swap; 0: they have not.
+	BalloonTarget planner.MiB `json:"balloon_target_mib,omitempty"`
+	BalloonLimit  planner.MiB `json:"balloon_limit_mib,omitempty"`
+	// Overcommit is nil unless the host has a ceiling above its memory.
 	Overcommit *Overcommit `json:"overcommit,omitempty"`
 	// RecurringMemory and Avoided are as in planner.Host.
 	RecurringMemory planner.MiB `json:"recurring_memory_mib,omitempty"`
@@ -71,6 +78,9 @@ type Sheet struct {
 type VM struct {
 	// Need has no forecasts, and a Profile only if that was asked for.
 	Need planner.Need `json:"need"`
+	// Resident and HasAutoBalloon are as in planner.VM.
+	Resident       planner.MiB `json:"resident_mib,omitempty"`
+	HasAutoBalloon bool        `json:"has_auto_balloon,omitempty"`
 	// Stays is why the VM cannot run on another host; empty: it can.
 	Stays string `json:"stays,omitempty"`
 	// DrainStays is why a drain would leave it where it is, and DrainWaits why it would for the moment.
@@ -98,20 +108,18 @@ type Devices struct {
 
 // NewSheet describes a host, which is a result of WithHolds.
 func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sheet {
+	balloonLimit := h.Thresholds.Memory
 	h.Thresholds = planner.Thresholds{} // they refuse nothing
 	h.Channels = planner.Channels{Network: listCertainLimits(h.Channels.Network)}
 	h = h.WithAssumedDemand()
 	pending, demands := h.Scenarios(now)
 	s := &Sheet{ID: h.ID, Name: h.Name, Zone: h.Zone, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
-		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
-		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
-		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
+		Memory:   (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
+		Platform: h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
 	s.Uplinks = h.Channels.Network
 	s.Avoided, s.RecurringMemory, s.Payback = h.Avoided, h.RecurringMemory, pending.Payback
-	if h.MemoryOvercommit > 1 {
-		unallocated, unoccupied := h.FreeOvercommittedMemory(p)
-		s.Overcommit = &Overcommit{Unallocated: unallocated, Unoccupied: unoccupied}
-	}
+	s.BalloonLimit = balloonLimit
+	s.addMemory(&h, p)
 	s.closeIfExhausted(&h)
 	for _, o := range holds {
 		switch {
@@ -129,9 +137,6 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	for i, d := range demands {
 		if d != nil {
 			vm := s.describeVM(&h.VMs[i], *d, now)
-			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() && !h.VMs[i].IsContainer() && !h.VMs[i].GrowsWhenCopied {
-				vm.Need.Occupied = planner.MiB(memory.Peak.At(p.SlotProbability))
-			}
 			load.AddDemand(*vm.Need.Profile.Demand(), 1)
 			s.VMs = append(s.VMs, vm)
 		}
@@ -186,6 +191,7 @@ func (s *Sheet) closeIfExhausted(h *planner.Host) {
 func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
 	out := VM{Need: OutlineVM(vm), Stays: whyNoFailover(vm), Assumed: vm.Assumed != "" || vm.Suspended,
 		Days: len(d[risk.CPU].History) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm), Backup: vm.Backup}
+	out.Resident, out.HasAutoBalloon = vm.Resident, vm.HasAutoBalloon
 	empty := s.newLoad(risk.Demand{})
 	for r := risk.Memory; r < risk.Resources; r++ {
 		if !empty.IsLimited(r) {
@@ -249,6 +255,7 @@ func (vm *VM) NewDrainHold() Hold {
 func OutlineVM(vm *planner.VM) planner.Need {
 	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Alias: vm.Alias, Method: vm.Method,
 		VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
+		MemoryNeed:  vm.NeededMemory(),
 		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
 	return Outline(&n)
 }

@@ -15,6 +15,9 @@ func NeedToReturn(vm *planner.VM, h *planner.Host, now time.Time) planner.Need {
 	need.Drain, need.Tentative = true, true // it needs no gain, and nobody makes room for it
 	need.SourceLoad = 1                     // its home may get as full as it was; the risk decides
 	need.AllowAnyTraffic()
+	if vm.Home.Overcommit {
+		need.Overcommit = planner.OvercommitAnywhere
+	}
 	_, demands := h.Scenarios(now)
 	for i := range h.VMs {
 		if h.VMs[i].ID == vm.ID && demands[i] != nil {

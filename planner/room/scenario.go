@@ -54,18 +54,22 @@ func (c *Cluster) Apply(s Scenario) Changed {
 	c.changes++ // of a copy
 	models := modelsOf{vms: map[planner.VMID]*VM{}, hosts: map[planner.HostID]planner.HostID{}}
 	arriving := c.newArrivals(s, models).withCPUGrowth(c, s.CPUGrowth, models)
-	sources, units := []*host{arriving}, c.listLostUnits(arriving)
+	placing := c
+	if c.basis == atFullSize && !slices.ContainsFunc(c.hosts, (*host).isOvercommitted) {
+		placing = c.withBasis(byAllocation)
+	}
+	sources, units := []*host{arriving}, placing.listLostUnits(arriving)
 	hosts := c.listAddedHosts(s, models)
 	for _, h := range c.hosts {
 		h = h.withCPUGrowth(c, s.CPUGrowth, models)
 		sources = append(sources, h)
 		if slices.Contains(s.Without, h.ID) {
-			units = append(units, c.listLostUnits(h)...)
+			units = append(units, placing.listLostUnits(h)...)
 			continue
 		}
 		if s.CPUGrowth > 0 && h.lacksCores() {
 			var excess []*unit
-			h, excess = c.shedExcess(h)
+			h, excess = placing.shedExcess(h)
 			units = append(units, excess...)
 		}
 		hosts = append(hosts, h)
@@ -134,7 +138,8 @@ func (c *Cluster) listAddedHosts(s Scenario, models modelsOf) (hosts []*host) {
 			report.Limits[risk.CPU], report.CPUs = cores, 0
 		}
 		if memory := s.HostSize.Memory; memory > 0 {
-			report.Memory, report.FreeMemory[0], report.Limits[risk.Memory] = memory, memory, 0
+			report.Memory, report.Usable, report.Limits[risk.Memory] = memory, memory, 0
+			report.clearMemory(model.Unneeded == nil)
 		}
 		models.hosts[report.ID] = model.ID
 		hosts = append(hosts, newHost(report, c.speed, c.now))
@@ -274,11 +279,16 @@ func (c *Cluster) CountOverloaded() (count int) {
 }
 
 // SumCapacity returns what all hosts have, and what is taken: the allocated memory, and the cores that suffice for
-// 99 % of the time.
+// 99 % of the time. After AtMeasuredUse, the hosts have as much memory as may be allocated.
 func (c *Cluster) SumCapacity() (has, needs planner.Capacity) {
 	sum := sumHosts(c.hosts)
-	has = planner.Capacity{CPU: planner.Cores(sum.has[risk.CPU]), Memory: planner.MiB(sum.has[risk.Memory])}
-	needs = planner.Capacity{CPU: planner.Cores(sum.needs[risk.CPU]), Memory: planner.MiB(sum.needs[risk.Memory])}
+	has.CPU, needs.CPU = planner.Cores(sum.has[risk.CPU]), planner.Cores(sum.needs[risk.CPU])
+
+	for _, h := range c.hosts {
+		allocated := h.Memory - h.free[0]
+		needs.Memory += allocated
+		has.Memory += allocated + c.findFree(h)
+	}
 	return has, needs
 }
 

@@ -94,7 +94,7 @@ func (s *search) sortTakers(u *unit) []int {
 		return cmp.Or(compareTrueFirst(a.ID == u.planned, b.ID == u.planned),
 			compareTrueFirst(u.describeBackupLoss(a) == "", u.describeBackupLoss(b) == ""),
 			compareTrueFirst(a.Absence == nil, b.Absence == nil),
-			cmp.Compare(a.free[0], b.free[0]))
+			cmp.Compare(a.findFreeFor(u), b.findFreeFor(u)))
 	})
 	return takers
 }
@@ -103,11 +103,15 @@ func (s *search) sortTakers(u *unit) []int {
 // is too little for the smallest does not count.
 func (s *search) hasMemoryFor(units []*unit) bool {
 	var needed, smallest planner.MiB
+	leastBound := units[0]
 	for i, u := range units {
+		if mayOvercommit(u.needs[0]) {
+			leastBound = u
+		}
 		var own planner.MiB
 		for _, n := range u.needs {
 			if n.HugePageKiB == 0 {
-				own += n.Memory
+				own += findLeastTaken(n)
 			}
 		}
 		if needed += own; i == 0 || own < smallest {
@@ -115,7 +119,7 @@ func (s *search) hasMemoryFor(units []*unit) bool {
 		}
 	}
 	for i := 0; i < len(s.hosts) && needed > 0; i++ {
-		if free := s.hosts[i].free[0]; free >= smallest {
+		if free := s.hosts[i].findFreeFor(leastBound); free >= smallest {
 			needed -= free
 		}
 	}

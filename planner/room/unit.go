@@ -114,6 +114,9 @@ func (c *Cluster) listLostUnits(h *host) []*unit {
 	units := c.listRunningUnits(h)
 	for _, u := range units {
 		u.boots = true
+		if c.hasUnneededMemory {
+			c.basis.applyTo(u)
+		}
 	}
 	return units
 }

@@ -24,18 +24,51 @@ type Destination struct {
 	Name        string
 	MemoryShare float64 // of what VMs may have
 	FreeMemory  planner.MiB
+	// Report is that of the host before the drain, and Sums its memory afterwards.
+	Report *Sheet
+	Sums   MemorySums
+	// InflatesBalloons is true if the guests would use so much that their manager takes memory from some.
+	InflatesBalloons bool
 }
 
 // listDestinations puts the fullest first.
 func (p *packing) listDestinations() (out []Destination) {
 	for _, h := range p.changed {
-		free := h.memoryLeft(0)
-		out = append(out, Destination{Name: h.Name, MemoryShare: float64(1 - free/max(1, h.Memory)), FreeMemory: max(0, free)})
+		out = append(out, p.describeDestination(h))
 	}
 	slices.SortFunc(out, func(a, b Destination) int {
 		return cmp.Or(cmp.Compare(b.MemoryShare, a.MemoryShare), cmp.Compare(a.Name, b.Name))
 	})
 	return out
+}
+
+func (p *packing) describeDestination(h *host) Destination {
+	free := h.memoryLeft(0)
+	if free < 0 {
+		free = h.findMostFree()
+	}
+	out := Destination{Name: h.Name, MemoryShare: float64(1 - free/max(1, h.Memory)), FreeMemory: max(0, free), Report: h.Sheet, Sums: h.SumMemory()}
+
+	hasBalloons := slices.ContainsFunc(h.VMs, func(vm VM) bool { return vm.HasAutoBalloon })
+	for _, u := range p.units {
+		for i := 0; p.to[u] == h.Sheet && i < len(u.vms); i++ {
+			out.Sums.addVM(u.vms[i])
+			hasBalloons = hasBalloons || u.vms[i].HasAutoBalloon
+		}
+	}
+
+	exceeds := func(level planner.MiB) bool { return level > 0 && out.Sums.Used > level }
+	out.InflatesBalloons = exceeds(h.BalloonLimit) || hasBalloons && exceeds(h.BalloonTarget)
+	return out
+}
+
+// findBalloonLoss returns the cores' worth of time that guests lose because more VMs take a host beyond its BalloonLimit.
+func (p *packing) findBalloonLoss(h *host) float64 {
+	if h.BalloonLimit < 1 {
+		return 0
+	}
+	beyond := p.describeDestination(h).Sums.Used - max(h.BalloonLimit, h.SumMemory().Used)
+	return float64(max(0, beyond)/h.BalloonLimit) * h.load.Limits[risk.CPU]
 }
 
 // findBusiest returns the resource of which a host that gets VMs needs the largest share in some steps.
@@ -99,8 +132,9 @@ func (p *packing) findWindows(delay, lasts time.Duration) (asked, best Window) {
 		}
 		lacksBefore, _ := comingLoad(&before.load)
 		lacksAfter, sharesAfter := comingLoad(&after.load)
+		balloonLoss := p.findBalloonLoss(after)
 		for step := range risk.HistorySteps {
-			lacks[step] += lacksAfter[step] - lacksBefore[step]
+			lacks[step] += lacksAfter[step] - lacksBefore[step] + balloonLoss
 			shares[step] = max(shares[step], sharesAfter[step])
 		}
 	}

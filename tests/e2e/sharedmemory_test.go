@@ -14,7 +14,7 @@ import (
 
 // The source has 1,850 MiB and two VMs of 1,024 MiB. Copying the nearly empty one first would get the other killed.
 func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
-	c := newSmallSource(t)
+	c := newSmallHosts(t, 1.5, 1850)
 	for name, backing := range map[string]string{"shared": "<source type='memfd'/><access mode='shared'/>", "full": "<allocation mode='immediate'/>"} {
 		change := strings.NewReplacer("<os>", "<memoryBacking>"+backing+"</memoryBacking><os>")
 		createVMs(t, c, 0, lab.VMOptions{Name: name, Demand: "constant:0.05", Memory: 1024, Change: change})
@@ -39,10 +39,10 @@ func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
 	checkRunsOn(t, c, "shared", "h1")
 }
 
-// newSmallSource makes a lab of its own, because a host's memory limit cannot be undone.
-func newSmallSource(t *testing.T) *cluster.Cluster {
+// newSmallHosts makes a lab of its own, because a host's memory limit cannot be undone.
+func newSmallHosts(t *testing.T, cores float64, limitsMiB ...int) *cluster.Cluster {
 	program := requireLab(t).Nodes[0].Program
-	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprint("memory", os.Getpid()), Hosts: 2, Quota: 1.5, Rate: 1})
+	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprint("memory", os.Getpid()), Hosts: 2, Quota: cores, Rate: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,10 @@ func newSmallSource(t *testing.T) *cluster.Cluster {
 		}
 	})
 
-	limitErr := l.Host(0).LimitMemory(t.Context(), 1850, 1)
+	var limitErr error
+	for i, mib := range limitsMiB {
+		limitErr = errors.Join(limitErr, l.Host(i).LimitMemory(t.Context(), mib, 1))
+	}
 	c, err := cluster.New(t.Context(), l, program)
 	if err := errors.Join(limitErr, err); err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func TestEmptyHostJoinsAndFills(t *testing.T) {
 		t.Fatalf("want one VM from each host: %+v", migrations)
 	}
 	for _, m := range migrations {
-		if where, err := c.Lab.HostsRunning(m.VMName); err != nil || len(where) != 1 || m.To != "h2" || !strings.Contains(m.Why, "of its memory in use, h2") {
+		if where, err := c.Lab.HostsRunning(m.VMName); err != nil || len(where) != 1 || m.To != "h2" || !strings.Contains(m.Why, "of its memory, h2") {
 			t.Errorf("%s went to %s and runs on %v (%v): %s", m.VMName, m.To, where, err, m.Why)
 		}
 	}

@@ -54,6 +54,7 @@ var methods = []method{
 	{"GET /nodes/{node}/ceph/pool", "Sys.Audit", (*Cluster).listCephPools},
 	{"GET /nodes/{node}/ceph/crush", "Sys.Audit", (*Cluster).getCrushMap},
 	{"GET /nodes/{node}/ceph/cmd-safety", "Sys.Audit", (*Cluster).checkCephSafety},
+	{"GET /nodes/{node}/config", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{"ballooning-target": "70"}, nil }},
 	{"GET /cluster/options", "", (*Cluster).getOptions},
 	{"GET /cluster/resources", "", (*Cluster).listResources},
 	{"GET /cluster/replication", "", (*Cluster).listReplication},

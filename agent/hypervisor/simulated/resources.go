@@ -97,7 +97,7 @@ func (w *World) serveMachines(dt float64) {
 			}
 			cpu := v.process.CPU()
 			v.addCPUTime(cpu.Runnable, cpu.Running, cpu.Delivered, dt)
-			if h.machine.BalloonsAt > 0 {
+			if h.machine.BalloonsAt > 0 || v.process.Memory.BalloonMiB > 0 {
 				v.dom.MemoryMiB = v.process.GuestMiB()
 			}
 		}
@@ -112,10 +112,11 @@ func (w *World) listProcesses(h *host) {
 		}
 		if v.process == nil {
 			v.process = h.machine.NewProcess(w.guestOf(v.dom.ID), float64(v.dom.VCPUs), v.dom.MemoryMiB)
-			if h.machine.BalloonsAt > 0 {
+			if h.machine.BalloonsAt > 0 || v.process.Memory.BalloonMiB > 0 {
 				v.process.MemoryMiB = max(v.dom.MemoryMiB, v.dom.MaxMemoryMiB)
 			}
 		}
+		v.dom.HasSharedMemory = v.dom.HasSharedMemory || v.process.Memory.IsShared
 		v.process.State = v.processState()
 		v.process.Demand = max(0, v.demand(w.at.Sub(v.start))) / h.speed
 		h.machine.Processes = append(h.machine.Processes, v.process)
@@ -167,6 +168,16 @@ func (d *Driver) Memory(context.Context) (map[string]hypervisor.MemoryStats, err
 		}
 	})
 	return all, nil
+}
+
+// ReadSwappedMiB returns the VmSwap of a VM's process.
+func (s *Sampler) ReadSwappedMiB(id string) (mib float64) {
+	s.driver.forEachProcess(func(_ *host, v *vm) {
+		if v.dom.ID == id {
+			mib = v.process.SwappedMiB()
+		}
+	})
+	return mib
 }
 
 // DiskStats implements platform.DiskMeter, for the same hosts as Memory.

@@ -44,6 +44,8 @@ type HostFacts struct {
 	RunningVMs map[string]string `json:"running_vms,omitempty"`
 	// UnprotectedVMs counts those that would fit on no other host, although nothing ties them to this one.
 	UnprotectedVMs int `json:"unprotected_vms,omitempty"`
+	// FitsAtMeasuredUse is true if these lack capacity only at their full size.
+	FitsAtMeasuredUse bool `json:"fits_at_measured_use,omitempty"`
 	// ShortZones are those whose failure the cluster cannot tolerate, if this host watches that.
 	ShortZones []string `json:"short_zones,omitempty"`
 	// Votes are as in platform.HostInfo.

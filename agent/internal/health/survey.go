@@ -146,13 +146,19 @@ func (s *clusterSurvey) findDuplicateVMs() []Problem {
 
 func (s *clusterSurvey) findLostFailover() []Problem {
 	var hosts []string
+	fitsAtMeasuredUse := true
 	for _, a := range s.answers {
 		if a.UnprotectedVMs > 0 {
 			hosts = append(hosts, a.name)
+			fitsAtMeasuredUse = fitsAtMeasuredUse && a.FitsAtMeasuredUse
 		}
 	}
 	if len(hosts) == 0 || len(s.answers) == 1 {
 		return nil
+	}
+	if fitsAtMeasuredUse {
+		text := "N+1 holds only at measured use: guests cannot boot at full size after the failure of " + listSorted(hosts)
+		return []Problem{{Code: FailoverLost, Text: text}}
 	}
 	return []Problem{{Code: FailoverLost, Text: "N+1 is not met: the cluster cannot tolerate the failure of " + listSorted(hosts)}}
 }

@@ -92,13 +92,13 @@ func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.T
 
 // clusterTotals are the sums over the hosts that have answered.
 type clusterTotals struct {
-	Hosts, VMs, Containers int
-	CPU, Memory            string // empty: not known
+	Hosts, VMs, Containers  int
+	CPU, Memory, MemoryUsed string // empty: not known
 }
 
 func sumCluster(c *api.Cluster) (t clusterTotals) {
-	var demand, cores, allocated, memory float64
-	isMemoryKnown := true
+	var demand, cores, allocated, used, memory float64
+	isMemoryKnown, isUseKnown := true, true
 	for _, h := range c.Hosts {
 		v := h.Overview
 		if v == nil {
@@ -115,6 +115,11 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 		}
 		allocated += v.MemoryUse.AllocatedMiB
 		memory += v.MemoryUse.UsableMiB
+		if v.MemoryUse.UsedMiB == nil {
+			isUseKnown = false
+			continue
+		}
+		used += *v.MemoryUse.UsedMiB
 	}
 	for _, guest := range clustertext.ListVMs(c) { // has a migrating VM once
 		if !guest.IsContainer {
@@ -126,6 +131,9 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 	}
 	if isMemoryKnown && memory > 0 {
 		t.Memory = display.Percent(allocated/memory) + " of " + display.Memory(memory)
+	}
+	if t.Memory != "" && isUseKnown {
+		t.MemoryUsed = display.Percent(used / memory)
 	}
 	return t
 }

@@ -133,7 +133,7 @@ func listGauges(v *api.Overview) []gauge {
 	}
 	if v.MemoryUse != nil {
 		memory.setShare(v.MemoryUse.Share())
-		memory.Detail = display.MemoryUse(v.MemoryUse)
+		memory.Detail = v.MemoryUse.DescribeShares() + " of " + display.Memory(v.MemoryUse.UsableMiB)
 	}
 	return []gauge{cpu, memory, newGauge("Disk", v, api.ResourceDisk), newGauge("Network", v, api.ResourceNetwork)}
 }

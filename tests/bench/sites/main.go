@@ -36,6 +36,7 @@ type figures struct {
 	runwayFigures
 	eventFigures
 	alertFigures
+	memoryFigures
 }
 
 var (
@@ -53,6 +54,7 @@ var (
 	rolled     = flag.Int("rolled", 66, "`number` of sites for the part rolling")
 	pools      = flag.Int("pools", 192, "`number` of storage pools for the part pools")
 	alerted    = flag.Int("alerted", defaultAlertIncidents, "`number` of incidents for the part alerts")
+	allocating = flag.Int("memory", defaultMemorySites, "`number` of sites for the part memory")
 	judged     = flag.Int("judged", 20, "`number` of sites for the part verdicts")
 )
 

@@ -35,6 +35,9 @@ var parts = []part{
 	newPart("verdicts", func(ctx context.Context, r *partRun) (verdictFigures, error) {
 		return measureVerdicts(ctx, &r.page, *first, *judged)
 	}),
+	newPart("memory", func(ctx context.Context, _ *partRun) (memoryFigures, error) {
+		return measureMemory(ctx, *first, *allocating)
+	}),
 	newPart("rolling", func(ctx context.Context, r *partRun) (rollingFigures, error) {
 		return measureRolling(ctx, &r.page, *first, *rolled)
 	}),

@@ -49,7 +49,7 @@ func measureSleep(ctx context.Context, page *report.Page, harm *harmCounter, fir
 	return sleepFigures{&count, &guests, &failover, &never, &others}, nil
 }
 
-const sleepMethod = "On %d sites with 3 to 6 unequal hosts and 15 to 45 %% of their memory in use, all hosts may sleep. The first copy of every " +
+const sleepMethod = "On %d sites with 3 to 6 unequal hosts and 15 to 45 %% of their memory allocated, all hosts may sleep. The first copy of every " +
 	"sixth VM breaks, and on every second site one host cannot be woken. Each site has three of these incidents: a host is lost or cut off, " +
 	"every fifth call is lost, all agents restart, demand rises fourfold, VMs are added, a host is drained. At the end an operator wakes all hosts. " +
 	"N+1 is checked by an exhaustive search for the eight largest VMs of each host, and by the sum of memory for all."

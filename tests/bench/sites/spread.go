@@ -110,7 +110,7 @@ func percentile(values []float64, percent int) float64 {
 }
 
 const spreadMethod = "Of %d sites with 2 to 8 unequal hosts, half begin unbalanced and half get an empty host. Half of each have rules, " +
-	"pinned VMs and older CPUs. The gap is between the fullest and the emptiest host, in points of memory in use, " +
+	"pinned VMs and older CPUs. The gap is between the fullest and the emptiest host, in points of memory allocated, " +
 	"beyond the least gap that a random search finds within all rules."
 
 const spreadTable = `| gap | median | 95th percentile | worst |

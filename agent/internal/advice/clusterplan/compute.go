@@ -187,7 +187,7 @@ func (p *computation) addSteps() {
 func (p *computation) findLoad(id planner.HostID) float64 {
 	digest := &p.current.hosts[id].digest
 	if p.balances && digest.Use != nil {
-		return digest.Use.MemoryShare()
+		return digest.Use.NeededShare()
 	}
 	return digest.Pressure
 }

@@ -30,6 +30,8 @@ const (
 type Unprotected struct {
 	// Short are those that lack a suitable host. Tied are bound to this one by their own rules or devices.
 	Short, Tied int
+	// FitsAtMeasuredUse is as in room.Loss.
+	FitsAtMeasuredUse bool
 }
 
 // ownLoss is the result of a survey, and the cluster at its time.
@@ -119,7 +121,12 @@ func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (coun
 		return Unprotected{}, false
 	}
 	comparer := s.opts.Surveyor.NewComparer(&reports, nil)
-	count.Short, count.Tied = comparer.NewCluster(ctx).CountUnprotected(s.opts.ID)
+	cluster := comparer.NewCluster(ctx)
+	count.Short, count.Tied = cluster.CountUnprotected(s.opts.ID)
+	if count.Short > 0 {
+		short, _ := room.Changed{Cluster: cluster}.AtMeasuredUse().CountUnprotected(s.opts.ID)
+		count.FitsAtMeasuredUse = short == 0
+	}
 	return count, count.Short == 0 || s.canProveShortage(&reports, comparer)
 }
 

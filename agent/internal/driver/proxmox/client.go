@@ -72,6 +72,7 @@ type Manager struct {
 	cluster       rest.Cache[cluster]
 	voters        rest.Cache[voters]
 	options       rest.Cache[options]
+	nodeOptions   rest.Cache[nodeOptions]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]
 	containers    rest.Cache[[]guest]

@@ -202,6 +202,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if m.isRemote() {
 		info.WhyStaysOn = cmp.Or(m.remote.whyStaysOn, info.WhyStaysOn)
 	}
+	info.BalloonTarget = m.readBalloonTarget(ctx, c.node)
 	info.DrainAdvice = c.ha.adviseDrain(c.node)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"

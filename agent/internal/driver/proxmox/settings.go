@@ -118,6 +118,8 @@ func listPropertyValues(text string) []string {
 func (u *hostUse) addToDomain(dom *platform.Domain, config map[string]word) {
 	claimHardware(dom, config)
 	dom.AllocatesHugePages = dom.HugePageKiB > 0 && !u.hasHugePagePool
+	minimum := findBalloonMinimum(config)
+	dom.HasAutoBalloon = minimum > 0 && minimum < dom.MaxMemoryMiB
 
 	for _, key := range u.unknown {
 		safety.ClaimUnknown(dom, key, string(config[key]))

@@ -223,7 +223,11 @@ func (s *Drainer) holdCapacityFor(ctx context.Context, plan *madePlan) {
 		for _, m := range plan.Moves {
 			i := slices.IndexFunc(own.VMs, func(vm room.VM) bool { return vm.Need.VM == m.VM })
 			if i >= 0 && m.To != "" && own.VMs[i].Need.Method != planner.MethodOffline {
-				requests[m.To] = append(requests[m.To], own.VMs[i].NewDrainHold())
+				hold := own.VMs[i].NewDrainHold()
+				if plan.drain.request.Overcommit {
+					hold.Need.Overcommit = planner.OvercommitAnywhere
+				}
+				requests[m.To] = append(requests[m.To], hold)
 			}
 		}
 	}

@@ -160,6 +160,7 @@ func (s *Drainer) packReports(ctx context.Context, g survey.Reports, request ord
 	d := s.newOwnDrain(request, offline, s.opts.Cluster.List())
 	packed, own := s.withGuestsToPack(g, d)
 	r.Host, r.Forced, d.placesWaiting = s.opts.ID, request.Force, r.PlacesWaiting
+	r.Overcommit = request.Overcommit
 	c := s.opts.Surveyor.NewComparer(&packed, d)
 	cluster := c.NewCluster(ctx)
 	plan := cluster.PackDrain(r)

@@ -63,12 +63,32 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		out.Repair = s.findRepair(ctx, plan, request)
 		out.RepairID = api.PlanID(out.Repair)
 	}
+	out.WithOvercommit = s.offerOvercommit(ctx, plan, request)
 	if staying := plan.CountStaying(); staying > 0 && !drainRequest.Force {
 		drainRequest.Force = true
 		out.MoreWithForce = max(0, staying-s.packReports(ctx, plan.Reports, drainRequest, plan.offline, request).CountStaying())
 	}
 	out.Peaks = s.listPeaks(ctx, plan)
 	return out, nil
+}
+
+// offerOvercommit returns nil unless that consent would move more VMs than a plan does.
+func (s *Drainer) offerOvercommit(ctx context.Context, plan *madePlan, r room.DrainRequest) *api.OvercommitOffer {
+	request := plan.drain.request
+	if request.Overcommit || !slices.ContainsFunc(plan.Moves, func(m room.Move) bool { return m.To == "" && !m.IsBound }) {
+		return nil
+	}
+
+	request.Overcommit = true
+	consented := s.packReports(ctx, plan.Reports, request, plan.offline, r)
+	more := plan.CountStaying() - consented.CountStaying()
+	if more <= 0 {
+		return nil
+	}
+
+	var described api.DrainPlan
+	consented.describeDestinations(&described)
+	return &api.OvercommitOffer{More: more, Destinations: described.Destinations}
 }
 
 // listPeaks compares the stored peaks with the hosts that take VMs during the drain.
@@ -172,7 +192,8 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 
 func (p *madePlan) describeDestinations(out *api.DrainPlan) {
 	for _, d := range p.Destinations {
-		out.Destinations = append(out.Destinations, api.DrainDestination{Host: d.Name, MemoryShare: d.MemoryShare, FreeMiB: float64(d.FreeMemory)})
+		out.Destinations = append(out.Destinations, api.DrainDestination{Host: d.Name, MemoryShare: d.MemoryShare, FreeMiB: float64(d.FreeMemory),
+			Memory: survey.NewMemoryUse(d.Report, d.Sums), InflatesBalloons: d.InflatesBalloons})
 		out.Now.MemoryShare = max(out.Now.MemoryShare, d.MemoryShare)
 	}
 	out.Best.MemoryShare = out.Now.MemoryShare

@@ -26,6 +26,7 @@ func (s *Drainer) findRepair(ctx context.Context, plan *madePlan, r room.DrainRe
 	}
 	reports, _ = s.withGuestsToPack(reports, plan.drain)
 	r.Host, r.Forced, r.PlacesWaiting = s.opts.ID, plan.drain.request.Force, plan.drain.placesWaiting
+	r.Overcommit = plan.drain.request.Overcommit
 	began := time.Now()
 	limits := room.RepairLimits{IsLate: func() bool { return ctx.Err() != nil || time.Since(began) > repairSearchTime }}
 	for _, relocation := range s.opts.Surveyor.NewComparer(&reports, plan.drain).NewCluster(ctx).FindDrainRepair(r, limits) {

@@ -18,7 +18,7 @@ func NewRequest(r api.DrainRequest, now time.Time) (orders.Drain, error) {
 		return orders.Drain{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	request := orders.Drain{
-		At: now, OrderedAt: now, RequestedAt: now.UTC(), Reason: r.Reason, Force: r.Force, Limits: limits,
+		At: now, OrderedAt: now, RequestedAt: now.UTC(), Reason: r.Reason, Force: r.Force, Limits: limits, Overcommit: r.Overcommit,
 		WithDisks: r.WithDisks, DeleteSource: r.DeleteSource, Offline: r.Offline, RestartContainers: r.RestartContainers,
 	}
 	if !(r.ForS >= 0 && r.ForS <= week.Seconds()) {
@@ -38,7 +38,7 @@ func NewRequest(r api.DrainRequest, now time.Time) (orders.Drain, error) {
 func newPlannerOptions(request orders.Drain) planner.DrainOrder {
 	return planner.DrainOrder{
 		Forced: request.Force, WithDisks: request.WithDisks, Limits: request.Limits, RequestedAt: request.RequestedAt,
-		Offline: request.Offline, RestartContainers: request.RestartContainers,
+		Offline: request.Offline, RestartContainers: request.RestartContainers, Overcommit: request.Overcommit,
 		ForSleep: request.ForSleep, IsAutomatic: request.IsAutomatic,
 	}
 }

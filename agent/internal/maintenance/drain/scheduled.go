@@ -79,7 +79,7 @@ func (s *Drainer) describeAbsence() *room.Absence {
 	if !ok {
 		return nil
 	}
-	a := &room.Absence{OrderedAt: request.OrderedAt, Forced: request.Force}
+	a := &room.Absence{OrderedAt: request.OrderedAt, Forced: request.Force, Overcommit: request.Overcommit}
 	if _, isDraining := s.opts.Commands.Draining(); !isDraining {
 		a.BeginsIn = max(time.Second, time.Until(s.WhenDrainBegins(request.At)))
 	}

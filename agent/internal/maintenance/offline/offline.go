@@ -36,6 +36,8 @@ type Options struct {
 	Home planner.Home
 	// Tentative marks a dry run.
 	Tentative bool
+	// Overcommit is as in api.MigrateRequest.
+	Overcommit bool
 }
 
 // Placement is the result of a probe.
@@ -75,6 +77,9 @@ func (s *Service) Probe(ctx context.Context, guest planner.VM, candidates []plan
 	need.Drain, need.Operator = true, true
 	need.Home = o.Home
 	need.Tentative = o.Tentative
+	if o.Overcommit {
+		need.Overcommit = planner.OvercommitAnywhere
+	}
 	placement := Placement{Obstacles: guest.MigrationRefusals(), Offers: s.SendProbes(ctx, need, candidates)}
 	if len(placement.Obstacles) > 0 {
 		return placement

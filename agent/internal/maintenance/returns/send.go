@@ -297,6 +297,9 @@ func listMigrateFlags(vm *planner.VM) (flags []string) {
 	if vm.LocalDisks != "" {
 		flags = append(flags, "--with-disks")
 	}
+	if vm.Home.Overcommit {
+		flags = append(flags, "--overcommit")
+	}
 	switch vm.Method {
 	case planner.MethodOffline:
 		return append(flags, "--offline")

@@ -31,7 +31,7 @@ func (o DrainOptions) Has(flag string) bool { return slices.Contains(o.Flags, fl
 func NewDrainRequest(a Arguments) (api.DrainRequest, error) {
 	o := a.Drain
 	r := api.DrainRequest{Reason: a.Reason, WithDisks: o.Has("with-disks"), DeleteSource: o.Has(deleteSourceFlag.Name), Offline: o.Has("offline"),
-		RestartContainers: o.Has("restart-containers"), AllowThrottling: o.Has("allow-throttling"), Force: o.Has("force")}
+		RestartContainers: o.Has("restart-containers"), AllowThrottling: o.Has("allow-throttling"), Force: o.Has("force"), Overcommit: o.Has("overcommit")}
 	hours, err := parseAmount("hours", a.Hours)
 	if err != nil {
 		return r, err
@@ -53,6 +53,7 @@ var drainAction = Action{
 		deleteSourceFlag,
 		{"offline", "Also move guests that are shut off"},
 		{"restart-containers", "Also move running containers, each with a restart"},
+		{"overcommit", "Allow destinations on which the memory only fits at measured use"},
 		{"allow-throttling", "Throttle busy VMs (on libvirt, an aborted disk copy can then crash QEMU)"},
 		{"force", "Fill other hosts to their limit, and suspend anti-affinity"},
 	},

@@ -51,7 +51,7 @@ func CheckHost(ctx context.Context, o Options) []Finding {
 	findings = append(findings, checkMesh(cfg), checkAgent(ctx, o.Client))
 	findings = append(findings, newUnitStates(ctx).checkStartsAtBoot()...)
 	findings = append(findings, checkHealth(ctx, o.Client)...)
-	findings = append(findings, checkMemory(ctx, o.Client)...)
+	findings = append(findings, checkMemory(ctx, o.Client, cfg.LocateMemoryCeiling())...)
 	findings = append(findings, checkPower(ctx, o.Client, cfg)...)
 	findings = append(findings, CheckRules(ctx, o.Client, "")...)
 	return append(findings, checkPeers(ctx, o.Client, cfg)...)

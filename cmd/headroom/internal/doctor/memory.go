@@ -1,52 +1,57 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"math"
 
 	"headroom/agent/api"
 )
 
-// checkMemory says whether the hosts have memory for their VMs, and for VMs that are to move.
-func checkMemory(ctx context.Context, client *api.Client) []Finding {
+// checkMemory says whether the hosts have memory for their VMs, and for VMs that are to move. ceilingAt is the
+// line of planner.memory_overcommit.
+func checkMemory(ctx context.Context, client *api.Client, ceilingAt string) []Finding {
 	cluster, err := client.Cluster(ctx, 0)
 	if err != nil { // the check of the agent says why
 		return nil
 	}
-	return judgeMemory(cluster.Hosts)
+	return judgeMemory(cluster.Hosts, ceilingAt)
 }
 
-func judgeMemory(hosts []api.ClusterHost) []Finding {
+func judgeMemory(hosts []api.ClusterHost, ceilingAt string) []Finding {
 	const check = "memory"
+
 	var own *api.MemoryUse
-	known, full, highest := 0, 0, 0.0
+	var isSiteOvercommitted bool
 	for _, h := range hosts {
-		if h.Overview == nil || h.Overview.MemoryUse == nil { // silent, or an older agent
+		if h.Overview == nil || h.Overview.MemoryUse == nil { // unreachable, or an older agent
 			continue
 		}
-		use := h.Overview.MemoryUse
-		known, highest = known+1, max(highest, use.Share())
-		if use.Share() > use.Overcommit {
-			full++
-		}
+		isSiteOvercommitted = isSiteOvercommitted || h.Overview.MemoryUse.Share() > 1
 		if h.Self {
-			own = use
+			own = h.Overview.MemoryUse
 		}
 	}
 	if own == nil {
 		return nil
 	}
-	// A tenth more than the fullest host has leaves room for a move.
-	fix := fmt.Sprintf("if the VMs share memory through KSM or balloons, set planner.memory_overcommit = %.1f on each host and restart its agent",
-		math.Ceil(10*highest+1)/10)
-	text := fmt.Sprintf("its VMs have %.0f %% of this host's memory", 100*own.Share())
+
+	text := own.DescribeShares()
 	switch {
-	case full == known && known > 1:
-		text = fmt.Sprintf("no VM can move: all %d hosts that have answered are overcommitted", known)
+	case isSiteOvercommitted && isBlockedByCeiling(own):
+		text += fmt.Sprintf(": planner.memory_overcommit = %g keeps this host from relieving others", own.Overcommit)
+		fix := "remove that setting from " + cmp.Or(ceilingAt, "the configuration") + ", and run `systemctl restart headroom`"
 		return []Finding{newWarning(check, text, fix)}
-	case own.Share() > own.Overcommit:
-		return []Finding{newWarning(check, text+", so it takes no more", "move VMs away, or, "+fix)}
+	case own.Share() > own.Overcommit && (!own.HasNoCeiling || own.NeededMiB != nil && *own.NeededMiB > own.UsableMiB):
+		return []Finding{newWarning(check, text+": its guests may need all of it", "move or shrink VMs; `headroom vms -v` shows what each one counts for")}
 	}
 	return []Finding{newOK(check, text)}
+}
+
+// isBlockedByCeiling reports whether a host has unused memory for an ordinary VM, but may not allocate it.
+func isBlockedByCeiling(use *api.MemoryUse) bool {
+	const vmShare = 0.1
+
+	hasUnused := use.UsedMiB == nil || *use.UsedMiB < (1-2*vmShare)*use.UsableMiB
+	return !use.HasNoCeiling && use.Share() > use.Overcommit-vmShare && hasUnused
 }

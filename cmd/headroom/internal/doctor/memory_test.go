@@ -7,20 +7,28 @@ import (
 	"headroom/agent/api"
 )
 
-func TestOvercommittedHostsNameTheSetting(t *testing.T) {
-	host := func(share, overcommit float64) api.ClusterHost {
-		return api.ClusterHost{Overview: &api.Overview{MemoryUse: &api.MemoryUse{UsableMiB: 1000, AllocatedMiB: 1000 * share, Overcommit: overcommit}}}
+func TestDoctorNamesTheLineThatBlocksRelief(t *testing.T) {
+	const line = "/etc/headroom/headroom.toml:143"
+	newHost := func(allocated, used, ceiling float64) api.ClusterHost {
+		use := api.MemoryUse{UsableMiB: 100, AllocatedMiB: allocated, UsedMiB: &used, NeededMiB: new(used + 15),
+			Overcommit: max(1, ceiling), HasNoCeiling: ceiling == 0}
+		return api.ClusterHost{Overview: &api.Overview{MemoryUse: &use}}
 	}
+
 	for _, c := range []struct {
 		hosts     []api.ClusterHost
 		what, fix string
 	}{
-		{[]api.ClusterHost{host(1.21, 1), host(1.05, 1), {}}, "no VM can move", "planner.memory_overcommit = 1.4"},
-		{[]api.ClusterHost{host(1.21, 1), host(0.42, 1)}, "121 % of this host's memory, so it takes no more", "move VMs away"},
-		{[]api.ClusterHost{host(1.21, 1.5), host(1.05, 1.5)}, "121 %", ""},
+		{[]api.ClusterHost{newHost(109, 49, 1), newHost(109, 49, 1), {}}, "memory_overcommit = 1 keeps", line},
+		{[]api.ClusterHost{newHost(115, 49, 1.2), newHost(109, 49, 1.2)}, "memory_overcommit = 1.2 keeps", line},
+		{[]api.ClusterHost{newHost(95, 49, 1), newHost(95, 49, 1)}, "95 % allocated, 49 % used", ""},
+		{[]api.ClusterHost{newHost(121, 95, 1), newHost(42, 30, 1)}, "may need all", "move or shrink"},
+		{[]api.ClusterHost{newHost(121, 95, 0), newHost(42, 30, 0)}, "may need all", "move or shrink"},
+		{[]api.ClusterHost{newHost(121, 49, 0), newHost(105, 49, 0)}, "121 %", ""},
+		{[]api.ClusterHost{newHost(121, 49, 1.5), newHost(105, 49, 1.5)}, "121 %", ""},
 	} {
 		c.hosts[0].Self = true
-		got := judgeMemory(c.hosts)
+		got := judgeMemory(c.hosts, line)
 		if len(got) != 1 || !strings.Contains(got[0].What, c.what) || !strings.Contains(got[0].Fix, c.fix) || (got[0].Fix == "") != (c.fix == "") {
 			t.Errorf("%+v, want %q and %q", got, c.what, c.fix)
 		}

@@ -120,7 +120,7 @@ func (s *screen) hostLines() []line {
 			peak := display.Peak(v)
 			l.cells = []string{h.Name, display.GuestCell(v.VMCount, v.ContainerCount), drawBar(v.DemandCores, peak, v.UsableCores),
 				fmt.Sprintf("%s of %s", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores)),
-				display.OptionalCores(peak), display.MemoryShare(v.MemoryUse), display.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
+				display.OptionalCores(peak), display.MemoryShares(v.MemoryUse), display.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
 		}
 		out = append(out, l)
 	}

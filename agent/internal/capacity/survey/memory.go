@@ -1,0 +1,33 @@
+package survey
+
+import (
+	"math"
+
+	"headroom/agent/api"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// DescribeMemory returns the memory of a host as it is; nil: it has sent no report.
+func (g *Reports) DescribeMemory(id planner.HostID) *api.MemoryUse {
+	for _, report := range g.Received {
+		if report.ID == id {
+			return NewMemoryUse(report, report.SumMemory())
+		}
+	}
+	return nil
+}
+
+// NewMemoryUse returns the memory of a host with some guests.
+func NewMemoryUse(report *room.Sheet, sums room.MemorySums) *api.MemoryUse {
+	use := &api.MemoryUse{UsableMiB: math.Round(float64(sums.Usable)), AllocatedMiB: float64(sums.Allocated), Overcommit: 1}
+	if report.Usable < 1 { // an older agent
+		return use
+	}
+
+	use.UsedMiB = new(math.Round(float64(sums.Used)))
+	use.NeededMiB = new(math.Round(float64(sums.Needed)))
+	use.Overcommit = float64(report.Memory / report.Usable)
+	use.HasNoCeiling = report.Unneeded != nil
+	return use
+}

@@ -1,0 +1,196 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"headroom/planner/internal/risk"
+)
+
+// This file decides whether a guest fits into a host's memory. Its full size must fit twice: below the ceiling of the
+// allocations, and beside the needs of the other guests. No need exceeds its guest's size, so whatever fits without
+// overcommit fits by need too.
+
+// OvercommitScope says where a guest may be admitted beyond the memory of a host that has no ceiling.
+type OvercommitScope string
+
+// The scopes. An older agent always sends OvercommitNowhere.
+const (
+	OvercommitNowhere OvercommitScope = ""
+	// OvercommitIfExisting is for an optional migration from a host that is not overcommitted.
+	OvercommitIfExisting OvercommitScope = "existing"
+	// OvercommitAnywhere needs an operator's consent, a failover, or a source that is overcommitted itself.
+	OvercommitAnywhere OvercommitScope = "anywhere"
+)
+
+// NeededMemory returns MemoryNeed, or the full size if no lower figure is proven.
+func (vm *VM) NeededMemory() MiB {
+	if vm.MemoryNeed > 0 && !vm.GrowsWhenCopied {
+		return min(vm.MemoryNeed, vm.Memory)
+	}
+	return vm.Memory
+}
+
+func (vm *VM) hasProvenUse() bool { return vm.MemoryNeed > 0 && vm.FullSizeCause == "" }
+
+// UsedMemory returns the resident memory, or the full size if that is not measured.
+func (vm *VM) UsedMemory() MiB { return cmp.Or(vm.Resident, vm.Memory) }
+
+// OccupiedMemory returns VM.NeededMemory of its VM.
+func (n *Need) OccupiedMemory() MiB {
+	if n.Occupied > 0 {
+		return min(n.Occupied, n.Memory)
+	}
+	return n.Memory
+}
+
+// limitOfMemory is how much memory the VMs of a host may occupy together, if each counts the pages that KSM has merged.
+func limitOfMemory(usable, merged MiB) MiB {
+	return usable + MiB(max(0, finiteOrZero(float64(merged))))
+}
+
+// memoryLedger is what is left of a host's memory in pages of one size.
+type memoryLedger struct {
+	// unallocated is left below the ceiling, and unneeded beside the guests' needs.
+	unallocated, unneeded MiB
+	// unsettled is what arriving guests may take beyond their needs, until they are measured here.
+	unsettled MiB
+}
+
+func (l memoryLedger) findFree() MiB { return min(l.unallocated, l.unneeded-l.unsettled) }
+
+// sumMemory counts VMs, leases, incoming VMs and holds. A pageKiB of 0 stands for ordinary pages.
+func (h *Host) sumMemory(pageKiB int) (left memoryLedger) {
+	usable := h.usableCapacity().Memory
+	left.unallocated = usable * MiB(max(1, h.MemoryOvercommit))
+	left.unneeded = limitOfMemory(usable, h.MergedMemory)
+
+	if pageKiB != 0 {
+		i := slices.IndexFunc(h.HugePages, func(x HugePages) bool { return x.SizeKiB == pageKiB })
+		if i < 0 {
+			return memoryLedger{}
+		}
+		left.unallocated, left.unneeded = h.HugePages[i].Memory, h.HugePages[i].Memory
+	}
+
+	addGuest := func(size, need MiB, isArriving bool) {
+		left.unallocated -= size
+		left.unneeded -= need
+		if isArriving {
+			left.unsettled += size - need
+		}
+	}
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		if vm.HugePageKiB == pageKiB && !h.isArriving(vm.ID) {
+			addGuest(vm.Memory, h.findMemoryNeed(vm), vm.HasJustArrived)
+		}
+	}
+	pending := h.pendingNeeds()
+	for i, n := range pending {
+		if n.HugePageKiB == pageKiB {
+			addGuest(n.Memory, n.OccupiedMemory(), i < len(pending)-len(h.Held))
+		}
+	}
+	return left
+}
+
+// findMemoryNeed is VM.NeededMemory. If a caller sets a ratio and no MemoryNeed, the forecast stands for it.
+func (h *Host) findMemoryNeed(vm *VM) MiB {
+	hasForecast := vm.Mem.Peak.Known() && vm.Mem.Peak.Mean() > 0
+	if vm.MemoryNeed == 0 && h.MemoryOvercommit > 1 && hasForecast && !vm.IsContainer() {
+		return min(vm.Memory, MiB(vm.Mem.Peak[len(vm.Mem.Peak)-1]))
+	}
+	return vm.NeededMemory()
+}
+
+// sumMemoryFor is sumMemory as a guest finds it.
+func (h *Host) sumMemoryFor(need *Need) memoryLedger {
+	left := h.sumMemory(need.HugePageKiB)
+	if need.HugePageKiB != 0 {
+		return left
+	}
+
+	isInScope := need.Overcommit == OvercommitAnywhere || need.Overcommit == OvercommitIfExisting && h.excessMemory() > 0
+	if h.HasNoCeiling && isInScope {
+		left.unallocated = MiB(math.Inf(1))
+	}
+	if need.RelievesMemory {
+		left.unneeded += h.sumUnsharedPeaks()
+	}
+	return left
+}
+
+// FreeMemoryFor returns the largest size that the guest of a need may have.
+func (h *Host) FreeMemoryFor(need *Need) MiB { return h.sumMemoryFor(need).findFree() }
+
+// sumUnsharedPeaks returns by how much the guests' needs exceed the most that they have used at one time. A guest may
+// take that memory only if its own host runs out, which is certain harm.
+func (h *Host) sumUnsharedPeaks() MiB {
+	const leastSteps = risk.HistorySteps / 7
+
+	var needed, present MiB
+	var together [risk.HistorySteps]float32
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		past := vm.Observed.Mem.Past
+		if !vm.hasProvenUse() || vm.HasJustArrived || h.isArriving(vm.ID) || len(past) < leastSteps {
+			continue
+		}
+
+		needed += vm.NeededMemory()
+		present += max(vm.UsedMemory(), MiB(finiteOrZero(vm.Mem.Peak.Mean())))
+		for age := range min(len(past), len(together)) {
+			together[age] += past[len(past)-1-age]
+		}
+	}
+	return max(0, needed-max(present, MiB(slices.Max(together[:]))))
+}
+
+// competesForMemory reports whether memory is a resource whose shortage has a risk.
+func (h *Host) competesForMemory() bool {
+	if h.MemoryOvercommit > 1 || h.MemoryPressure {
+		return true
+	}
+
+	var allocated MiB
+	isMeasured := false
+	for i := 0; h.HasNoCeiling && i < len(h.VMs); i++ {
+		allocated += ordinaryMemory(h.VMs[i].Memory, h.VMs[i].HugePageKiB)
+		isMeasured = isMeasured || h.VMs[i].Resident > 0 && !h.VMs[i].IsContainer()
+	}
+	return isMeasured && allocated > h.Capacity.Memory
+}
+
+// memoryRefusals says why a guest does not fit into the host's memory, and what would help.
+func (h *Host) memoryRefusals(need *Need) []Refusal {
+	left := h.sumMemoryFor(need)
+	if need.Memory <= left.findFree() {
+		return nil
+	}
+	if need.Memory <= min(left.unallocated, left.unneeded) {
+		return []Refusal{refuse(RefuseConcurrency, "has to measure the memory of the arriving VMs first")}
+	}
+
+	refusal := refuseMemory(need, left.findFree())
+	switch {
+	case need.HugePageKiB > 0:
+	case h.HasNoCeiling && need.Memory <= left.unneeded:
+		refusal.Text += fmt.Sprintf("; it fits at measured use, which needs --overcommit: the host would lack %.1f GiB if all its guests used their full size",
+			(need.Memory-left.unallocated)/1024)
+	case !h.HasNoCeiling && left.unallocated < 0:
+		refusal.Text += fmt.Sprintf("; its VMs already exceed the limit by %.0f MiB, and a higher planner.memory_overcommit there would let it take VMs",
+			-left.unallocated)
+	}
+	return []Refusal{refusal}
+}
+
+func refuseMemory(need *Need, free MiB) Refusal {
+	kind := "memory"
+	if need.HugePageKiB > 0 {
+		kind = fmt.Sprintf("memory in pages of %d KiB", need.HugePageKiB)
+	}
+	return refuse(RefuseMemory, "needs %.0f MiB of %s, %.0f MiB are free", need.Memory, kind, max(0, free))
+}
