@@ -30,6 +30,8 @@ const (
 	leastNoisyDays = 24
 	// Recent growth replaces that of the year if it is speedUp times as fast.
 	speedUp = 2
+	// Recent steps must then exceed speedUpErrors standard errors, which the usual turnover of VMs seldom does.
+	speedUpErrors = 2.5
 )
 
 // Trend is the growth of a series with events, noise or a weekly cycle, such as demand. Its model is a random walk with
@@ -46,8 +48,10 @@ type Trend struct {
 	// These are variances: of PerDay, of the lasting change in one day, and of the rest of a day's value.
 	rate, walk, noise float64
 	// errors is how many standard errors the slope of a noisy series has.
-	errors float64
+	errors    float64
 	isStepped bool
+	// isRecent means that the growth is that of the last weeks of a long history.
+	isRecent bool
 }
 
 // FitTrend returns the trend of a series with one value for each day, the latest last; NaN: it is not known.
@@ -67,11 +71,12 @@ func FitTrend(daily []float64) Trend {
 
 	t := fitWeeks(weeks, clearConcordance)
 	t.IsConstant = t.PerDay == 0 && recent.IsConstant
-	if !recent.isStepped {
+	if !recent.isStepped || recent.PerDay < speedUpErrors*math.Sqrt(recent.rate) {
 		recent = fitWeeks(weeks[:leastWeeks], strongConcordance)
 	}
 	if recent.PerDay > speedUp*t.PerDay {
 		t = recent
+		t.isRecent = true
 	}
 	t.Days = days
 	return t
@@ -118,7 +123,12 @@ func isStepped(changes []float64) bool {
 }
 
 // HorizonDays returns how far ahead the history supports the trend.
-func (t Trend) HorizonDays() int { return min(yearDays, horizonFactor*max(week, t.Days)) }
+func (t Trend) HorizonDays() int {
+	if t.isRecent {
+		return horizonFactor * windowDays
+	}
+	return min(yearDays, horizonFactor*max(week, t.Days))
+}
 
 // PredictRise returns the growth in some days, with its range.
 func (t Trend) PredictRise(days float64) (low, expected, high float64) {

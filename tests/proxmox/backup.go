@@ -14,6 +14,8 @@ type backupJob struct {
 	id, node, pool  string
 	vmids, excluded []int
 	isDisabled      bool
+	// runsAt is when the scheduler starts it. If it is zero, tests start it as an operator would.
+	runsAt time.Time
 }
 
 func (j *backupJob) hasAll() bool { return j.pool == "" && len(j.vmids) == 0 }
@@ -66,9 +68,12 @@ func (j *backupJob) formatCommand() string {
 
 // listBackupJobs follows index (pve-manager, PVE/API2/Backup.pm). A disabled job has a next run too.
 func (c *Cluster) listBackupJobs(*request) (any, error) {
-	next := time.Now().Add(12 * time.Hour).Truncate(time.Hour) // tests start the jobs themselves
 	jobs := []object{}
 	for _, j := range c.backupJobs {
+		next := cmp.Or(j.runsAt, time.Now().Add(12*time.Hour).Truncate(time.Hour))
+		if !next.After(time.Now()) {
+			next = next.AddDate(0, 0, 1)
+		}
 		o := j.describeOptions()
 		o["id"], o["type"], o["enabled"] = j.id, "vzdump", toNumber(!j.isDisabled)
 		o["schedule"], o["next-run"] = next.Format("15:04"), next.Unix()

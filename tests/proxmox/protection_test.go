@@ -82,6 +82,30 @@ func TestDrainKeepsBackupsOrNamesTheirLoss(t *testing.T) {
 	})
 }
 
+// scheduleBackup adds a job, and starts it on each node as late as pvescheduler may.
+func (c *Cluster) scheduleBackup(job backupJob, timePerGuest time.Duration) {
+	c.change(func() { c.backupJobs = append(c.backupJobs, job) })
+	time.AfterFunc(time.Until(job.runsAt)+30*time.Second, func() {
+		for _, node := range c.nodes {
+			c.change(func() { c.startBackup(job, node, timePerGuest) })
+		}
+	})
+}
+
+func TestDrainWaitsForAScheduledBackup(t *testing.T) {
+	simulate(t, protectedNodes[:2], func(s *simulation) {
+		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph, Guests: []*judge.Guest{newProtectedGuest(100, "db", "h0")}})
+		job := backupJob{id: "nightly", runsAt: time.Now().Add(10 * time.Minute)}
+		s.scheduleBackup(job, time.Minute)
+		s.startAgents()
+		time.Sleep(time.Until(job.runsAt) - time.Second)
+
+		expectAnswer(s.clientOf("h0").OrderDrain(s.ctx, api.DrainRequest{}))(s.t, ", <nil>")
+		s.expectNodes(80*time.Second, "h0")
+		s.expectNodes(3*time.Minute, "h1")
+	})
+}
+
 func TestReturnWaitsForABackupThatHasJustBegun(t *testing.T) {
 	simulate(t, protectedNodes[:2], func(s *simulation) {
 		s.buildSite(&judge.Site{Version: 9, Storage: judge.Ceph,

@@ -210,6 +210,9 @@ func (p *plot) ticks(n int) []tick {
 		if step >= units.Day || step >= 3*time.Hour && label == "00:00" {
 			label = t.Local().Format("Jan 2")
 		}
+		if step > 31*units.Day {
+			label = t.Local().Format("Jan 2006")
+		}
 		if x := p.x(t); x > p.Left+16 && x < p.Right-16 { // the label must fit
 			out = append(out, tick{x, label})
 		}

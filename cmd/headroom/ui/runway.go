@@ -16,6 +16,8 @@ type runwayView struct {
 	Sentences []string
 	Charts    []runwayChart
 	HasTrend  bool
+	// ScaledDays is api.Runway.PlatformDays.
+	ScaledDays int
 }
 
 // runwayChart is the growth of one resource.
@@ -33,7 +35,7 @@ func newRunwayView(c *api.Capacity) runwayView {
 	if c.Runway == nil {
 		return runwayView{Sentences: []string{"Runway unknown: the agent has not reported one."}}
 	}
-	view := runwayView{Sentences: append(c.Runway.Explain(), c.ExplainPeaks()...)}
+	view := runwayView{Sentences: append(c.Runway.Explain(), c.ExplainPeaks()...), ScaledDays: c.Runway.PlatformDays}
 	for _, t := range c.Runway.Trends {
 		if (len(t.Daily) > 0 || t.PerDay > 0) && len(view.Charts) < maxRunwayCharts {
 			view.Charts = append(view.Charts, drawRunway(t, c.At, c.Runway.CountDaysAhead()))

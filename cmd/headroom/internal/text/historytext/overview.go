@@ -227,7 +227,7 @@ func (o *Overview) addLowStorage(pools []api.StoragePool, others []agentless.Ful
 		}
 	}
 	if len(low) > 0 {
-		o.addStep(urgentOutage, "Check storage "+names.ListFew(low)+".")
+		o.addStep(urgentOutage, "Check the storage that is inactive or does not answer: "+names.ListFew(low)+".")
 	}
 
 	o.Risks = append(o.Risks, risks[:min(len(risks), maxListed)]...)
