@@ -48,8 +48,9 @@ func New(c Config) (*Forecaster, error) {
 		return nil, err
 	}
 	s, lags := newSeries(c), scoredLags(c)
+	withPeak := slices.Concat(lags, lags[len(lags)-1:])
 	f := &Forecaster{config: c, series: s, lags: lags, rise: newRise(s), peakTables: newPeakTables(c.Horizon),
-		publishedScores: newScorecard(lags), published: make([]Quantiles, c.Horizon), publishedPeak: unknownQuantiles()}
+		publishedScores: newScorecard(withPeak), published: make([]Quantiles, c.Horizon), publishedPeak: unknownQuantiles()}
 	f.members = newMembers(c, s, lags)
 	f.blend = newBlend(f)
 	f.members = append(f.members, f.blend)
@@ -57,7 +58,7 @@ func New(c Config) (*Forecaster, error) {
 		f.members = append(f.members, f.rise)
 	}
 	for range f.members {
-		f.scorecards = append(f.scorecards, newScorecard(lags))
+		f.scorecards = append(f.scorecards, newScorecard(withPeak))
 		f.calibrations = append(f.calibrations, newPeakCalibration(lags[len(lags)-1]))
 		f.memberSteps = append(f.memberSteps, make([]Quantiles, c.Horizon))
 	}

@@ -23,18 +23,23 @@ import (
 // at the time (seasonal adjustment, Zhang and Qi 2005): a few hours of inputs cannot tell
 // what the next night brings.
 type lstm struct {
-	s       *series
-	days    *similarDay // what is usual at each time; nil: no season
-	usual   []float64   // of the last steps, as a ring
-	lags    []lag
-	scale   runningMoments // squared changes of the step means
-	weights []float64      // of the gates, then of the output for each lag and quantile
-	m1, m2  []float64      // Adam's moments
-	grad    []float64
-	n       int64 // training steps done
-	cached  []Quantiles
-	ready   bool
-	cells   [lstmSteps]lstmCell // of the last forward pass
+	s            *series
+	days         *similarDay // what is usual at each time; nil: no season
+	usual        []float64   // of the last steps, as a ring
+	lags         []lag
+	scale        runningMoments // squared changes of the step means
+	weights      []float64      // of the gates, then of the output for each lag and quantile
+	m1, m2       []float64      // Adam's moments
+	n            int64          // training steps done
+	cached       []Quantiles
+	ready        bool
+	*lstmScratch // only during Observe
+}
+
+// lstmScratch is the working memory of one step. It would be over a third of each network.
+type lstmScratch struct {
+	grad  []float64
+	cells [lstmSteps]lstmCell // of the last forward pass
 }
 
 const (
@@ -58,7 +63,7 @@ func newLSTM(s *series, lags []lag, days *similarDay) *lstm {
 	n := lstmGates*lstmIn + len(lags)*len(Levels)*(lstmHidden+1)
 	m := &lstm{s: s, lags: lags, days: days, usual: make([]float64, s.horizon+lstmSteps+1),
 		weights: make([]float64, n), m1: make([]float64, n), m2: make([]float64, n),
-		grad: make([]float64, n), cached: make([]Quantiles, s.horizon)}
+		cached: make([]Quantiles, s.horizon)}
 	rng := rand.New(rand.NewSource(1))
 	for i := range m.weights[:lstmGates*lstmIn] {
 		m.weights[i] = 0.3 * rng.NormFloat64()
@@ -98,8 +103,11 @@ func (m *lstm) Observe(float64) {
 		m.ready = false
 		return
 	}
+
+	m.lstmScratch = &lstmScratch{grad: make([]float64, len(m.weights))}
 	m.trainStep(unit)
 	m.ready = m.n >= lstmMinTraining && m.updateForecast(unit)
+	m.lstmScratch = nil
 }
 
 // deviation returns by how much the step that ended back samples ago was above what is usual
@@ -161,9 +169,6 @@ func (m *lstm) trainStep(unit float64) {
 	hidden, ok := m.forwardPass(back, unit)
 	if !ok {
 		return
-	}
-	for i := range m.grad {
-		m.grad[i] = 0
 	}
 	var dh [lstmHidden]float64
 	for a, l := range m.lags {

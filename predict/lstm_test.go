@@ -15,6 +15,7 @@ func TestLSTMGradient(t *testing.T) {
 	}
 	s := newSeries(c)
 	m := newLSTM(s, scoredLags(c), nil)
+	m.lstmScratch = &lstmScratch{grad: make([]float64, len(m.weights))}
 	rng := rand.New(rand.NewSource(4))
 	for range 60 {
 		s.addSample(rng.Float64())

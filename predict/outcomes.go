@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"bytes"
 	"math"
 	"slices"
 )
@@ -13,7 +14,7 @@ const outcomeWindowSize = 128
 // the memory, and its rounding is far below the noise of any demand.
 type outcomeWindow struct {
 	ring      []float32
-	sorted    []float32
+	sorted    []uint8 // places in ring, by value
 	next      int
 	quantiles Quantiles // at Levels, if cached
 	cached    bool
@@ -28,41 +29,30 @@ func (w *outcomeWindow) add(v float64) {
 		return
 	}
 	w.cached = false
+	slot := w.next
 	if len(w.ring) < outcomeWindowSize {
-		to, _ := w.findRanks(f, f)
+		slot = len(w.ring)
 		w.ring = append(w.ring, f)
-		w.sorted = slices.Insert(w.sorted, to, f)
-		return
-	}
-	// Move what lies between the oldest value and the place of the new one.
-	from, to := w.findRanks(w.ring[w.next], f)
-	if from < to {
-		to--
-		copy(w.sorted[from:to], w.sorted[from+1:to+1])
 	} else {
-		copy(w.sorted[to+1:from+1], w.sorted[to:from])
+		oldest := bytes.IndexByte(w.sorted, uint8(slot))
+		w.sorted = append(w.sorted[:oldest], w.sorted[oldest+1:]...)
+		w.ring[slot] = f
+		w.next = (w.next + 1) % outcomeWindowSize
 	}
-	w.sorted[to] = f
-	w.ring[w.next] = f
-	w.next = (w.next + 1) % outcomeWindowSize
+	w.sorted = slices.Insert(w.sorted, w.findRank(f), uint8(slot))
 }
 
-// findRanks returns the index of the first value that is not below a, and the same for b. These are binary
-// searches without the checks for NaN in slices.BinarySearch, and without jumps: no processor can
-// predict them. It works on both at once.
-func (w *outcomeWindow) findRanks(a, b float32) (ofA, ofB int) {
+// findRank returns the rank of the first value that is not below a. It is a binary search without jumps: no processor
+// can predict them.
+func (w *outcomeWindow) findRank(a float32) (rank int) {
 	for n := uint(len(w.sorted)); n > 0; n /= 2 {
-		middle, step := int((n-1)/2), int((n+1)/2)
-		belowA, belowB := 0, 0
-		if w.sorted[ofA+middle] < a {
-			belowA = 1
+		below := 0
+		if w.ring[w.sorted[rank+int((n-1)/2)]] < a {
+			below = 1
 		}
-		if w.sorted[ofB+middle] < b {
-			belowB = 1
-		}
-		ofA, ofB = ofA+(-belowA&step), ofB+(-belowB&step)
+		rank += -below & int((n+1)/2)
 	}
-	return ofA, ofB
+	return rank
 }
 
 // quantile returns the conformal quantile: the value of rank p*(n+1), interpolated, and
@@ -70,13 +60,13 @@ func (w *outcomeWindow) findRanks(a, b float32) (ofA, ofB int) {
 func (w *outcomeWindow) quantile(p float64) float64 {
 	rank := p*float64(len(w.sorted)+1) - 1
 	if rank <= 0 {
-		return float64(w.sorted[0])
+		return float64(w.ring[w.sorted[0]])
 	}
 	i := int(rank)
 	if i >= len(w.sorted)-1 {
-		return float64(w.sorted[len(w.sorted)-1])
+		return float64(w.ring[w.sorted[len(w.sorted)-1]])
 	}
-	lo, hi := float64(w.sorted[i]), float64(w.sorted[i+1])
+	lo, hi := float64(w.ring[w.sorted[i]]), float64(w.ring[w.sorted[i+1]])
 	return lo + (rank-float64(i))*(hi-lo)
 }
 

@@ -76,14 +76,20 @@ func highestMedian(steps []Quantiles) float64 {
 type peakTables []Quantiles
 
 func newPeakTables(horizon int) *peakTables {
-	t := make(peakTables, max(horizon, 2)+1)
+	t := allPeakTables[:max(horizon, 2)+1]
+	return &t
+}
+
+// allPeakTables is shared by all forecasters, and never changes.
+var allPeakTables = func() peakTables {
+	t := make(peakTables, maxHorizon+1)
 	for m := range t {
 		for i, p := range Levels {
 			t[m][i] = distuv.UnitNormal.Quantile(math.Pow(p, 1/float64(max(m, 1))))
 		}
 	}
-	return &t
-}
+	return t
+}()
 
 // inverseNormalQuantiles is 1/normalQuantiles, and 0 for the median.
 var inverseNormalQuantiles = func() (out Quantiles) {

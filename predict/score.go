@@ -24,8 +24,9 @@ const (
 	forPeak
 )
 
+// newScorecard takes the scored lags, followed by that of the peak.
 func newScorecard(lags []lag) *scorecard {
-	c := &scorecard{lags: append(append([]lag{}, lags...), lags[len(lags)-1])}
+	c := &scorecard{lags: lags, rings: make([][][5]float32, 0, len(lags))}
 	unknown := unknownQuantiles()
 	for _, l := range c.lags {
 		ring := make([][5]float32, l.ringSize())

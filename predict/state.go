@@ -241,8 +241,10 @@ func (w *outcomeWindow) serializeState(c *codec.Codec) {
 			return
 		}
 	}
-	w.sorted = slices.Clone(w.ring)
-	slices.Sort(w.sorted)
+	w.sorted = make([]uint8, 0, n)
+	for i, v := range w.ring {
+		w.sorted = slices.Insert(w.sorted, w.findRank(v), uint8(i))
+	}
 }
 
 func (p *pointForecast) serializeState(c *codec.Codec) {
