@@ -92,11 +92,6 @@ func (c *column) merge(other *column) {
 	}
 }
 
-// clone returns a copy that shares nothing with c.
-func (c *column) clone() *column {
-	return &column{slots: slices.Clone(c.slots), mean: slices.Clone(c.mean), spreads: slices.Clone(c.spreads)}
-}
-
 // columns are the points of one VM in one chunk, by signal; nil for a signal without any.
 type columns [numSignals]*column
 

@@ -115,8 +115,7 @@ func (v *vm) takeUnlogged(tier int, out []logEntry) []logEntry {
 			for w := range h.unlogged[sig] {
 				for set := h.unlogged[sig][w]; set != 0; set &= set - 1 {
 					slot := uint8(w*64 + bits.TrailingZeros64(set))
-					i, _ := slices.BinarySearch(h.cols[sig].slots, slot)
-					out = append(out, logEntry{v.id, Signal(sig), h.chunk*chunkPoints + int64(slot), h.cols[sig].pointAt(i)})
+					out = append(out, logEntry{v.id, Signal(sig), h.chunk*chunkPoints + int64(slot), h.cols[sig].findPoint(slot)})
 				}
 				h.unlogged[sig][w] = 0
 			}
@@ -153,7 +152,7 @@ func (s *Store) dropExcessChunks() {
 			for len(heads) > maxOpenChunksInMemory {
 				for _, c := range heads[0].cols {
 					if c != nil {
-						s.counts.lost.Add(uint64(len(c.slots)))
+						s.counts.lost.Add(uint64(c.count))
 					}
 				}
 				heads = slices.Delete(heads, 0, 1)
@@ -307,7 +306,7 @@ func (s *Store) copySealable() []sealedChunk {
 				w := sealedChunk{vm: m, tier: t, source: h, changes: h.changes}
 				for sig, c := range h.cols {
 					if c != nil {
-						w.cols[sig] = c.clone()
+						w.cols[sig] = c.unpack()
 					}
 				}
 				out = append(out, w)

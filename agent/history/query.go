@@ -107,9 +107,9 @@ func (s *Store) openColumns(k Key, tier int, first, last int64) (*vm, unsealedCo
 		if c == nil {
 			continue
 		}
-		u.newest = max(u.newest, h.chunk*chunkPoints+int64(c.slots[len(c.slots)-1]))
+		u.newest = max(u.newest, h.chunk*chunkPoints+int64(c.lastSlot))
 		if h.chunk >= first && h.chunk <= last {
-			u.cols[h.chunk] = c.clone()
+			u.cols[h.chunk] = c.unpack()
 		}
 	}
 	// The caller does not hold the lock, so it gets a copy.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 	"time"
@@ -13,7 +14,10 @@ type accumulator struct {
 	n        uint32
 	min, max int64
 	sum      float64
-	values   []int64 // for the percentile; at most valuesLimit
+	// For the percentile: count values, at most valuesLimit. All but the first are varints, relative to it.
+	count  int
+	first  int64
+	values []byte
 }
 
 // valuesLimit is the largest number of values that are kept for the percentile of a bucket.
@@ -23,23 +27,27 @@ const valuesLimit = maxRatio
 // add adds the samples of p. In the percentile their mean counts as one value.
 func (a *accumulator) add(bucket int64, p point) {
 	if !a.open {
-		*a = accumulator{open: true, bucket: bucket, min: p.min, max: p.max, values: a.values[:0]}
+		*a = accumulator{open: true, bucket: bucket, min: p.min, max: p.max, first: p.mean, values: a.values[:0]}
 	}
 	a.n += p.n
 	a.min, a.max = min(a.min, p.min), max(a.max, p.max)
 	a.sum += float64(p.mean) * float64(p.n)
-	if len(a.values) < valuesLimit {
-		a.values = append(a.values, p.mean)
+	if a.count > 0 && a.count < valuesLimit {
+		a.values = binary.AppendVarint(a.values, p.mean-a.first)
 	}
+	a.count = min(a.count+1, valuesLimit)
 }
 
 // summarize returns the point of the samples so far.
 func (a *accumulator) summarize() point {
-	if len(a.values) == 1 {
-		v := a.values[0]
+	if a.count == 1 {
+		v := a.first
 		return point{a.min, v, a.max, min(max(v, a.min), a.max), a.n}
 	}
-	sorted := slices.Clone(a.values)
+	sorted := append(make([]int64, 0, 16), a.first)
+	for r := (payloadReader{b: a.values}); len(r.b) > 0; {
+		sorted = append(sorted, a.first+r.readVarint())
+	}
 	slices.Sort(sorted)
 	return point{
 		min:  a.min,
@@ -60,14 +68,14 @@ type openChunk struct {
 	bypassesLog bool
 
 	chunk    int64
-	cols     columns
+	cols     [numSignals]*packedColumn
 	unlogged [numSignals][2]uint64 // slots that the log does not have yet
 	changes  uint64                // counts changes, so that a seal sees one that it raced
 }
 
 func (h *openChunk) put(s Signal, slot uint8, p point, dirty bool) {
 	if h.cols[s] == nil {
-		h.cols[s] = &column{}
+		h.cols[s] = &packedColumn{}
 	}
 	if !h.cols[s].put(slot, p) {
 		return
@@ -293,7 +301,8 @@ func (v *vm) rebuildBuckets(steps []int64) {
 // listOpenPoints returns the points of a signal in the open chunks of a tier, the oldest first.
 func (v *vm) listOpenPoints(tier int, s Signal) (buckets []int64, points []point) {
 	for _, h := range v.openChunks[tier] {
-		if c := h.cols[s]; c != nil {
+		if h.cols[s] != nil {
+			c := h.cols[s].unpack()
 			for i, slot := range c.slots {
 				buckets = append(buckets, h.chunk*chunkPoints+int64(slot))
 				points = append(points, c.pointAt(i))

@@ -50,7 +50,7 @@ func (s *Store) Stats() Stats {
 			for _, h := range heads {
 				for _, c := range h.cols {
 					if c != nil {
-						st.UnsealedPoints += len(c.slots)
+						st.UnsealedPoints += int(c.count)
 					}
 				}
 			}
