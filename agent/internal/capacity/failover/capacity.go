@@ -30,11 +30,6 @@ const (
 
 // Capacity says whether the cluster's VMs fit without one of its hosts or zones.
 func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
-	return s.recallCapacity(ctx, s.opts.GatherLevels)
-}
-
-// recallCapacity returns the last answer, or a new one if that has expired.
-func (s *Checker) recallCapacity(ctx context.Context, gatherLevels LevelSource) (api.Capacity, error) {
 	done, err := s.checking.Acquire(ctx)
 	if err != nil {
 		return api.Capacity{}, err
@@ -44,7 +39,7 @@ func (s *Checker) recallCapacity(ctx context.Context, gatherLevels LevelSource) 
 	if began.Before(s.capacityUntil) {
 		return s.capacity, nil
 	}
-	out, err := s.checkCapacity(context.WithoutCancel(ctx), api.Scenario{}, gatherLevels) // others get the answer too
+	out, err := s.checkCapacity(context.WithoutCancel(ctx), api.Scenario{}, s.opts.GatherLevels, withSpareHosts) // others get the answer too
 	if err == nil {
 		s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
 	}
@@ -59,7 +54,7 @@ func (s *Checker) CapacityIf(ctx context.Context, asked api.Scenario) (api.Capac
 	}
 	began := time.Now()
 	defer func() { time.AfterFunc(time.Since(began), done) }() // readers can keep the cluster busy only half of the time
-	return s.checkCapacity(ctx, asked, s.opts.GatherLevels)
+	return s.checkCapacity(ctx, asked, s.opts.GatherLevels, withSpareHosts)
 }
 
 func describeCapacity(g *survey.Reports, losses *room.Losses, unplaced []room.Move) api.Capacity {

@@ -129,8 +129,15 @@ func (s *Checker) findWatchedRunway(ctx context.Context) *api.Runway {
 	if growth.FitTrend(history.Cores).Days < growth.TrendDays {
 		return nil
 	}
+
+	done, err := s.checking.Acquire(ctx)
+	if err != nil {
+		return nil
+	}
+	defer done()
+
 	reuseLevels := func(context.Context) (levels.History, []api.SilentHost) { return history, missing }
-	capacity, _ := s.recallCapacity(ctx, reuseLevels) // after an error it has no runway
+	capacity, _ := s.checkCapacity(ctx, api.Scenario{}, reuseLevels, withoutSpareHosts) // after an error it has no runway
 	return capacity.Runway
 }
 

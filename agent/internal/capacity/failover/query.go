@@ -23,6 +23,14 @@ const (
 	answerTime = 55 * time.Second
 )
 
+// queryScope says whether an answer includes the spare hosts, which take a third of its time.
+type queryScope int
+
+const (
+	withSpareHosts queryScope = iota
+	withoutSpareHosts
+)
+
 // capacityQuery is the work on one api.Capacity.
 type capacityQuery struct {
 	reports  survey.Reports
@@ -39,7 +47,7 @@ func (q *capacityQuery) askUntil(ctx context.Context) room.Changed {
 	return q.cluster.WithComparerOf(q.comparer.NewCluster(ctx))
 }
 
-func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherLevels LevelSource) (api.Capacity, error) {
+func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherLevels LevelSource, scope queryScope) (api.Capacity, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	reports, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
@@ -82,7 +90,7 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherL
 		in.SettleAdvice = func(fresh runway.Advice) runway.Advice { return s.settleAdvice(ctx, fresh) }
 	}
 	out.Runway = s.computeRunway(ctx, q, out.Hosts, in)
-	if len(out.Silent)+len(out.Unplaced) == 0 {
+	if scope == withSpareHosts && len(out.Silent)+len(out.Unplaced) == 0 {
 		out.Peaks = q.listPeaks()
 		out.Surplus = q.findSurplus(ctx, losses, s.opts.Hosts.ListSleepingNames())
 	}
