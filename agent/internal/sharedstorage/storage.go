@@ -47,6 +47,8 @@ func (d *disk) wasSteadyUntil(at time.Time) bool {
 // storage is the evidence about one shared storage. Its methods read no clock.
 type storage struct {
 	disks map[diskKey]*disk
+	// workedAfter is a time after which a request has certainly completed: that of the reading before the one that showed it.
+	workedAfter time.Time
 	// probedAt is the start of the latest probe, and unansweredSince that of the first one that has no answer yet.
 	probedAt, unansweredSince time.Time
 	lastResult                probeResult
@@ -68,6 +70,9 @@ func (s *storage) noteCounters(now time.Time, vm string, next *platform.DiskStat
 			d.steadySince = now
 		}
 		d.completedAt = now
+		if d.readAt.After(s.workedAfter) {
+			s.workedAfter = d.readAt
+		}
 	}
 	if next.Writes != d.counters.Writes {
 		d.wroteAt = now
@@ -92,7 +97,7 @@ func (s *storage) beginProbe(now time.Time) (targets []target) {
 	switch {
 	case s.lastResult == unanswered:
 		interval = 0
-	case now.Sub(s.findLastCompletion()) > probePause+time.Second:
+	case now.Sub(s.workedAfter) > 2*probePause+time.Second:
 		interval = quietInterval
 	}
 	if now.Sub(s.probedAt) < interval {
@@ -124,7 +129,7 @@ func (s *storage) endProbe(result probeResult) {
 // canBeProbed is also false if VMs work without the monitors in their definitions, as after these were replaced.
 func (s *storage) canBeProbed() bool {
 	if s.lastResult == noMonitors {
-		return s.findLastCompletion().Sub(s.unansweredSince) < probeTimeout
+		return s.workedAfter.Sub(s.unansweredSince) < probeTimeout
 	}
 	return s.lastResult != unprobed
 }

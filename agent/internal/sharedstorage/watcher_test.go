@@ -27,6 +27,10 @@ type rig struct {
 	state       platform.State
 	requests    map[string]uint64
 	hasCounters bool
+	// The counters are read anew only after readInterval.
+	readInterval time.Duration
+	readAt       time.Time
+	lastRead     map[string][]platform.DiskStats
 }
 
 func runRig(t *testing.T, test func(*rig)) {
@@ -58,10 +62,13 @@ func (r *rig) play(length time.Duration, result probeResult, writers ...string) 
 			domains = append(domains, platform.Domain{ID: vm, State: r.state})
 			if r.hasCounters {
 				counters[vm] = []platform.DiskStats{{Target: "vda", SharedStorage: "nas", Protocol: platform.ProtocolCeph,
-					Requests: r.requests[vm], Writes: r.requests[vm]}}
+					At: time.Now(), Requests: r.requests[vm], Writes: r.requests[vm]}}
 			}
 		}
-		r.Observe(r.t.Context(), domains, counters)
+		if time.Since(r.readAt) >= r.readInterval {
+			r.lastRead, r.readAt = counters, time.Now()
+		}
+		r.Observe(r.t.Context(), domains, r.lastRead)
 		time.Sleep(interval)
 		synctest.Wait()
 		last = r.ListStates()["nas"]
@@ -83,6 +90,22 @@ func TestHangIsFoundAndEnds(t *testing.T) {
 				r.t.Errorf("result %d, after recovery: %+v", result, state)
 			}
 		})
+	}
+}
+
+// A reading can show requests that completed long before it, and so before the outage.
+func TestLateCountersDoNotDelayAnOutage(t *testing.T) {
+	for _, result := range []probeResult{blocks, unanswered, noMonitors} {
+		for phase := range time.Duration(12) {
+			runRig(t, func(r *rig) {
+				r.readInterval = 20 * time.Second
+				r.play(time.Minute+phase*5*time.Second, answered, "a", "b")
+				state, _ := r.play(50*time.Second, result)
+				if state.Outage != resource.Hung || !slices.Equal(state.Stalled, []string{"a", "b"}) {
+					r.t.Errorf("result %d, phase %d: %+v", result, phase, state)
+				}
+			})
+		}
 	}
 }
 
