@@ -28,6 +28,7 @@ import (
 	"headroom/agent/internal/capacity/zones"
 	"headroom/agent/internal/capacityapi"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/health/notify"
@@ -130,6 +131,7 @@ type Agent struct {
 	health         *health.Monitor
 	notifier       *notify.Notifier
 	storage        *storagespace.Watcher
+	counters       counters.Poller
 	sharedStorage  *sharedstorage.Watcher
 	copyGrowth     copygrowth.Guard
 	handovers      handovers

@@ -167,12 +167,7 @@ func (a *Agent) readInventory(ctx context.Context) inventory {
 	if inv.info, inv.err = a.driver.HostInfo(ctx); inv.err != nil {
 		return inv
 	}
-	// The guests' statistics are optional: a domain that hangs must not stop
-	// planning.
-	inv.memory, _ = a.driver.Memory(ctx)
-	if meter, ok := a.driver.(platform.DiskMeter); ok {
-		inv.disks, _ = meter.DiskStats(ctx)
-	}
+	a.readCounters(ctx, &inv)
 	a.info.Store(&inv.info)
 	return inv
 }

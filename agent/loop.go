@@ -75,6 +75,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 		case <-sample:
 			l.vms.Sample(toStrings(a.driver.Snapshot().Outgoing))
 			l.publishView()
+			a.reportActivity()
 			l.observeYoungVMs(cfg.Sampling.Interval.Duration)
 		case <-round:
 			l.planRound(ctx)

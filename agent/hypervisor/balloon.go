@@ -30,7 +30,13 @@ func (d *Libvirt) Memory(ctx context.Context) (map[string]MemoryStats, error) {
 	if !d.dialect.complete {
 		return nil, nil
 	}
-	balloons, err := callLibvirt(ctx, d, d.listPool, "memory", readBalloons)
+	return d.readMemory(ctx, isAnyDomain)
+}
+
+func (d *Libvirt) readMemory(ctx context.Context, isWanted func(id string) bool) (map[string]MemoryStats, error) {
+	balloons, err := callLibvirt(ctx, d, d.listPool, "memory", func(c *libvirt.Connect) (map[string]*libvirt.DomainStatsBalloon, error) {
+		return readBalloons(c, isWanted)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("read the guests' memory: %w", err)
 	}
@@ -41,13 +47,19 @@ func (d *Libvirt) Memory(ctx context.Context) (map[string]MemoryStats, error) {
 		}
 	}
 	if d.o.SetsBalloonPeriod {
-		d.setBalloonPeriods(ctx, slices.Collect(maps.Keys(balloons)))
+		d.setBalloonPeriods(ctx, d.seen.listRunning())
 	}
 	return out, nil
 }
 
-func readBalloons(c *libvirt.Connect) (map[string]*libvirt.DomainStatsBalloon, error) {
-	stats, err := c.GetAllDomainStats(nil, libvirt.DOMAIN_STATS_BALLOON,
+func readBalloons(c *libvirt.Connect, isWanted func(id string) bool) (map[string]*libvirt.DomainStatsBalloon, error) {
+	wanted, err := selectDomains(c, libvirt.CONNECT_LIST_DOMAINS_ACTIVE, isWanted)
+	if err != nil || len(wanted) == 0 { // an empty list would stand for all domains
+		return nil, err
+	}
+	defer freeDomains(wanted)
+
+	stats, err := c.GetAllDomainStats(slices.Collect(maps.Values(wanted)), libvirt.DOMAIN_STATS_BALLOON,
 		libvirt.CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE|libvirt.CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT)
 	if err != nil {
 		return nil, err

@@ -293,7 +293,7 @@ func (d *Libvirt) DirtyRate(ctx context.Context, id string) (float64, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dirtyRatePeriod+d.o.Timeout)
 	defer cancel()
-	again := time.NewTicker(dirtyRatePoll)
+	again := time.NewTicker(dirtyRatePeriod + dirtyRatePoll)
 	defer again.Stop()
 	for {
 		select {
@@ -301,6 +301,7 @@ func (d *Libvirt) DirtyRate(ctx context.Context, id string) (float64, error) {
 			return 0, fmt.Errorf("dirty rate of domain %s: %w", id, ctx.Err())
 		case <-again.C:
 		}
+		again.Reset(dirtyRatePoll)
 		stats, err := callOnDomain(ctx, d, d.domainPool, id, "read dirty rate of", readDirtyRate)
 		if err != nil {
 			return 0, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -153,9 +152,7 @@ type cachedDefinitions struct {
 func (c *definitionCache) keepOnly(listed []domainRef) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.byID, func(id string, _ cachedDefinitions) bool {
-		return !slices.ContainsFunc(listed, func(x domainRef) bool { return x.id == id })
-	})
+	deleteUnlisted(c.byID, listed)
 }
 
 // readDefinitions checks the definitions and the snapshots of a VM. live is its current definition.

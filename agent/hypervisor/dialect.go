@@ -19,6 +19,8 @@ import (
 type dialect struct {
 	transport Transport
 	states    safety.StateTable
+	// directory is the name of its directories below /etc/libvirt and /run/libvirt.
+	directory string
 	// flags are those of every migration.
 	flags libvirt.DomainMigrateFlags
 	// tunable means that the speed, the blackout and the number of connections of a copy can
@@ -76,6 +78,7 @@ var qemuDialect = dialect{
 	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/virtqemud-sock", "/run/libvirt/libvirt-sock"},
 		StateFolder: "/var/lib/libvirt/qemu"},
 	flags:      libvirt.MIGRATE_ABORT_ON_ERROR,
+	directory:  "qemu",
 	states:     safety.QEMUStates,
 	tunable:    true,
 	processes:  true,
@@ -90,6 +93,7 @@ var qemuDialect = dialect{
 var xenDialect = dialect{
 	transport:  Transport{Scheme: "xen", Tunnelled: true, Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtxend-sock"}},
 	hostDomain: "00000000-0000-0000-0000-000000000000", // Domain-0, on every host
+	directory:  "libxl",
 	states:     safety.XenStates,
 	adjust:     adjustXen,
 	resume:     resumeXen,

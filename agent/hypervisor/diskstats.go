@@ -22,50 +22,100 @@ func (d *Libvirt) DiskStats(ctx context.Context) (map[string][]platform.DiskStat
 	if !d.dialect.complete {
 		return nil, nil
 	}
+	return d.readDiskStats(ctx, isAnyDomain)
+}
+
+func (d *Libvirt) readDiskStats(ctx context.Context, isWanted func(id string) bool) (map[string][]platform.DiskStats, error) {
 	// QEMU may wait for dead storage, which must not occupy the connections that list and migrate VMs.
-	out, err := callLibvirt(ctx, d, d.storagePool, "disk statistics", d.readDiskStats)
+	out, err := callLibvirt(ctx, d, d.storagePool, "disk statistics", func(c *libvirt.Connect) (map[string][]platform.DiskStats, error) {
+		running, err := selectDomains(c, libvirt.CONNECT_LIST_DOMAINS_RUNNING, isWanted)
+		defer freeDomains(running)
+
+		out := map[string][]platform.DiskStats{}
+		for id, x := range running {
+			disks := d.readDisks(id, x)
+			if len(disks) > 0 {
+				out[id] = disks
+			}
+		}
+		return out, err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("read the VMs' disk counters: %w", err)
 	}
 	return out, nil
 }
 
-func (d *Libvirt) readDiskStats(c *libvirt.Connect) (map[string][]platform.DiskStats, error) {
-	running, err := c.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_RUNNING)
-	if err != nil {
-		return nil, err
-	}
-	out := map[string][]platform.DiskStats{}
-	for i := range running {
-		id, _ := running[i].GetUUIDString() // no VM has the ID ""
-		if dom, isSettled := d.findSettled(id); isSettled {
-			if disks := d.describeBlocks(&dom, readBlocks(&dom, &running[i])); len(disks) > 0 {
-				out[id] = disks
-			}
-		}
-		_ = running[i].Free() // fails only for a domain that is not one
-	}
-	return out, nil
+// blockReading is the last reading of a VM's disks.
+type blockReading struct {
+	blocks []libvirt.DomainStatsBlock
+	pid    int
+	// total is the sum over all disks, read just before them; zero if it was not read.
+	total libvirt.DomainBlockStats
+	// isActive is true if the counters had risen since the reading before.
+	isActive bool
 }
 
-// readBlocks returns nothing while the VM's monitor is busy. It must not use libvirt's bulk statistics: they include
-// the size of each image, for which QEMU's main loop waits on the storage, and with it the whole guest.
-func readBlocks(dom *Domain, x *libvirt.Domain) (blocks []libvirt.DomainStatsBlock) {
-	if control, err := x.GetControlInfo(0); err != nil || control.State != libvirt.DOMAIN_CONTROL_OK {
+// readDisks returns nothing while the VM's monitor is busy. Idle disks take one call together, and others two each.
+func (d *Libvirt) readDisks(id string, x *libvirt.Domain) []platform.DiskStats {
+	dom, isSettled := d.findSettled(id)
+	if !isSettled {
 		return nil
 	}
-	isRead := map[string]bool{}
-	for _, disk := range dom.Disks {
-		if isRead[disk.Target] || disk.Source == "" || disk.Target == "" {
-			continue
+	control, err := x.GetControlInfo(0)
+	if err != nil || control.State != libvirt.DOMAIN_CONTROL_OK {
+		d.changed.NoteChange(id) // it may hang
+		return nil
+	}
+
+	targets := listTargets(&dom)
+	last := d.seen.recallBlocks(id)
+	next := blockReading{pid: dom.PID}
+	if !last.isActive && len(targets) > 0 {
+		total, err := x.BlockStats("")
+		if err == nil {
+			next.total = *total
 		}
-		isRead[disk.Target] = true
-		stats, err := x.BlockStatsFlags(disk.Target, 0)
+	}
+
+	hasSameDisks := slices.EqualFunc(targets, last.blocks, func(target string, block libvirt.DomainStatsBlock) bool { return target == block.Name })
+	if hasSameDisks && next.pid == last.pid && next.total.RdReqSet && next.total == last.total {
+		return d.describeBlocks(&dom, last.blocks)
+	}
+
+	next.blocks = readBlocks(x, targets)
+	next.isActive = hasSameDisks && countRequests(next.blocks) != countRequests(last.blocks)
+	d.seen.rememberBlocks(id, next)
+	return d.describeBlocks(&dom, next.blocks)
+}
+
+// listTargets leaves out empty drives.
+func listTargets(dom *Domain) (targets []string) {
+	for _, disk := range dom.Disks {
+		if disk.Source != "" && disk.Target != "" && !slices.Contains(targets, disk.Target) {
+			targets = append(targets, disk.Target)
+		}
+	}
+	return targets
+}
+
+func countRequests(blocks []libvirt.DomainStatsBlock) (requests uint64) {
+	for i := range blocks {
+		requests += blocks[i].RdReqs + blocks[i].WrReqs
+	}
+	return requests
+}
+
+// readBlocks must not use libvirt's bulk statistics: they include the size of each image, for which QEMU's main loop
+// waits on the storage, and with it the whole guest.
+func readBlocks(x *libvirt.Domain, targets []string) (blocks []libvirt.DomainStatsBlock) {
+	for _, target := range targets {
+		stats, err := x.BlockStatsFlags(target, 0)
 		if err != nil {
 			continue // it was detached, or only a snapshot has it
 		}
 		blocks = append(blocks, libvirt.DomainStatsBlock{
-			Name: disk.Target, RdReqsSet: stats.RdReqSet,
+			Name: target, RdReqsSet: stats.RdReqSet,
 			RdReqs: uint64(stats.RdReq), RdBytes: uint64(stats.RdBytes), RdTimes: uint64(stats.RdTotalTimes),
 			WrReqs: uint64(stats.WrReq), WrBytes: uint64(stats.WrBytes), WrTimes: uint64(stats.WrTotalTimes),
 			FlReqs: uint64(stats.FlushReq), FlTimes: uint64(stats.FlushTotalTimes),

@@ -2,6 +2,11 @@
 // libvirt. Open connects to libvirtd and returns the driver, Libvirt. Package simulated
 // has a driver with the same methods that needs no libvirt.
 //
+// # Polling
+//
+// Domains, Memory and DiskStats ask libvirt about every VM. The agent's inventory uses
+// PollDomains and ReadCounters instead, which ask only about some.
+//
 // # Calls that hang
 //
 // A call to libvirt blocks while the domain or its daemon hangs. So each call has a

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -24,6 +25,22 @@ type domainRef struct{ id, name string }
 // Domains lists the host's domains. One that hangs does not delay the others: it is
 // listed as it was last seen, and not migratable. One that has arrived gets its checkpoints.
 func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
+	all, err := d.listDomains(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	out := make([]Domain, 0, len(all))
+	for _, dom := range d.describeAll(ctx, all) {
+		if dom != nil {
+			out = append(out, *dom)
+		}
+	}
+	return out, nil
+}
+
+// listDomains also forgets the domains that are gone.
+func (d *Libvirt) listDomains(ctx context.Context) ([]domainRef, error) {
 	all, err := callLibvirt(ctx, d, d.listPool, "list", func(c *libvirt.Connect) ([]domainRef, error) {
 		list, err := c.ListAllDomains(0)
 		if err != nil {
@@ -45,7 +62,23 @@ func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list domains: %w", err)
 	}
+
 	d.definitions.keepOnly(all)
+	d.seen.keepOnly(all)
+	return all, nil
+}
+
+// deleteUnlisted removes the entries of the domains that are not listed.
+func deleteUnlisted[T any](byID map[string]T, listed []domainRef) {
+	isListed := make(map[string]bool, len(listed))
+	for _, x := range listed {
+		isListed[x.id] = true
+	}
+	maps.DeleteFunc(byID, func(id string, _ T) bool { return !isListed[id] })
+}
+
+// describeAll returns the result of describeListed for each domain.
+func (d *Libvirt) describeAll(ctx context.Context, all []domainRef) []*Domain {
 	found := make([]*Domain, len(all))
 	work := make(chan int)
 	var wg sync.WaitGroup
@@ -61,13 +94,7 @@ func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 	}
 	close(work)
 	wg.Wait()
-	out := make([]Domain, 0, len(found))
-	for _, f := range found {
-		if f != nil {
-			out = append(out, *f)
-		}
-	}
-	return out, nil
+	return found
 }
 
 // describeListed returns the description of a domain, or nil if it no longer exists.
@@ -75,6 +102,7 @@ func (d *Libvirt) describeListed(ctx context.Context, x domainRef) *Domain {
 	dom, ok, err := d.describeDomain(ctx, d.listPool, x.id, inspectRunning, reachMaxAge)
 	switch {
 	case err != nil:
+		d.changed.NoteChange(x.id)
 		dom = d.seen.recall(x, &d.pids)
 		dom.CanFailOver = dom.CanFailOver || dom.Migratable
 		dom.Migratable, dom.MigrationBlocker = false, "libvirt cannot describe it: "+err.Error()
@@ -114,6 +142,7 @@ const (
 
 // Lookup describes one domain; ok is false if it is not on this host.
 func (d *Libvirt) Lookup(ctx context.Context, id string) (dom Domain, ok bool, err error) {
+	d.changed.NoteChange(id) // so that the next list agrees with this answer
 	return d.describeDomain(ctx, d.domainPool, id, inspectAll, 0)
 }
 
@@ -175,6 +204,9 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 	// Until its stamp is gone, the VM may be about to leave, or not have arrived for good.
 	if found.hasNotedCheckpoints && dom.Metadata.Lease == "" && dom.Job == "" && !d.completed.isAwaited(id) {
 		d.restoreCheckpoints(ctx, &dom)
+	}
+	if found.hasNotedCheckpoints {
+		d.changed.NoteChange(id) // until they are restored
 	}
 	if dom.State.Live() && d.dialect.processes {
 		dom.PID = d.pids.FindProcess(dom.Name, dom.ID)

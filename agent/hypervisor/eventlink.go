@@ -102,6 +102,7 @@ func (l *eventLink) connect(ctx context.Context) bool {
 		conn.release()
 		return false
 	}
+	l.d.ForgetDomains() // events may have been missed
 	l.conn, l.err = conn, nil
 	return true
 }

@@ -1,6 +1,8 @@
 package hypervisor
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"headroom/agent/hypervisor/internal/qemu"
@@ -10,7 +12,8 @@ import (
 // too late about a VM that runs and needs its memory.
 type lastSeen struct {
 	mu      sync.Mutex
-	domains map[string]Domain // by UUID; guarded by mu
+	domains map[string]Domain       // by UUID; guarded by mu
+	blocks  map[string]blockReading // likewise
 }
 
 func (l *lastSeen) remember(dom Domain) {
@@ -24,6 +27,35 @@ func (l *lastSeen) remember(dom Domain) {
 		l.domains = map[string]Domain{}
 	}
 	l.domains[dom.ID] = dom
+}
+
+// keepOnly forgets the VMs that are not listed.
+func (l *lastSeen) keepOnly(listed []domainRef) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	deleteUnlisted(l.domains, listed)
+	deleteUnlisted(l.blocks, listed)
+}
+
+func (l *lastSeen) listRunning() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.domains))
+}
+
+func (l *lastSeen) recallBlocks(id string) blockReading {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.blocks[id]
+}
+
+func (l *lastSeen) rememberBlocks(id string, reading blockReading) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.blocks == nil {
+		l.blocks = map[string]blockReading{}
+	}
+	l.blocks[id] = reading
 }
 
 // recall returns a domain as it was last seen, if its process is still the same. Otherwise

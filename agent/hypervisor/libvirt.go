@@ -10,6 +10,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/changes"
 	"headroom/agent/hypervisor/internal/netdisk"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
@@ -22,6 +23,8 @@ import (
 
 // DefaultLogDir is where libvirt writes QEMU's logs.
 const DefaultLogDir = "/var/log/libvirt/qemu"
+
+const defaultRunDir = "/run/libvirt/qemu"
 
 // Options configures a driver.
 type Options struct {
@@ -73,6 +76,8 @@ type Libvirt struct {
 	wg                                sync.WaitGroup
 	pids                              qemu.Processes
 	seen                              lastSeen
+	polled                            polledDomains
+	changed                           changes.Tracker
 	pools                             poolCache
 	poolList                          poolList
 	refreshes                         refreshLog
@@ -142,7 +147,7 @@ func (o *Options) setDefaults() {
 		o.Timeout = 5 * time.Second
 	}
 	if o.RunDir == "" {
-		o.RunDir = "/run/libvirt/qemu"
+		o.RunDir = defaultRunDir
 	}
 	if o.ProcDir == "" {
 		o.ProcDir = "/proc"
@@ -208,6 +213,7 @@ func (d *Libvirt) onLifecycleEvent(_ *libvirt.Connect, dom *libvirt.Domain, ev *
 	}
 	out.ID, _ = dom.GetUUIDString()
 	out.Name, _ = dom.GetName()
+	d.changed.NoteChange(out.ID)
 	switch {
 	case out.ID == trialUUID:
 		return

@@ -24,7 +24,11 @@ var errStorageHangs = errors.New("its storage does not answer: check the mount, 
 // the storage is dead. Then it is given up, and no second look at the same storage begins
 // before the first one has returned: libvirt and VMs on other storage are not delayed.
 func lookAtStorage[T any](ctx context.Context, d *Libvirt, disk *Disk, fn func() (T, error)) (T, error) {
-	subject := storageOf(disk)
+	return callOnStorage(ctx, d, storageOf(disk), fn)
+}
+
+// callOnStorage is lookAtStorage for a result of storageOf.
+func callOnStorage[T any](ctx context.Context, d *Libvirt, subject string, fn func() (T, error)) (T, error) {
 	if d.locator.Locate(subject).IsShared { // concurrent calls would all hang before the first one times out
 		unlock, err := d.mountLocks.Lock(ctx, subject)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // polledMethods are those of hypervisor.Libvirt that the agent repeats in mode advise: for its inventory, to answer
 // probes, and to check N+1.
-var polledMethods = strings.Fields(`Domains Lookup HostInfo Memory DiskStats DirtyRate StoragePools Progress
+var polledMethods = strings.Fields(`Domains PollDomains ReadCounters Lookup HostInfo Memory DiskStats DirtyRate StoragePools Progress
 	ProbeCephPool CheckAccess CompareDisks CompareHardware FindPool FindImageUsers FindExportUsers FindOverlays`)
 
 // allowedLibvirtCalls make neither libvirtd nor QEMU access a VM's storage. Read libvirt's source before you add one.
@@ -30,7 +30,7 @@ var allowedLibvirtCalls = strings.Fields(`
 	Domain.ListAllCheckpoints Domain.ListAllSnapshots DomainSnapshot.GetXMLDesc DomainSnapshot.IsCurrent
 
 	Connect.GetAllDomainStats DOMAIN_STATS_BALLOON DOMAIN_STATS_DIRTYRATE
-	Domain.BlockStatsFlags Domain.SetMemoryStatsPeriod Domain.StartDirtyRateCalc`)
+	Domain.BlockStats Domain.BlockStatsFlags Domain.SetMemoryStatsPeriod Domain.StartDirtyRateCalc`)
 
 // exceptionalCalls are allowed in one function each, which runs once after a change.
 var exceptionalCalls = map[string]string{

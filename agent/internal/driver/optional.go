@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -50,6 +51,12 @@ type MigrationChecker interface {
 type CachingLister interface {
 	// ForgetDomains makes the next calls of Domains and HostInfo ask the platform for its guests. It does not wait.
 	ForgetDomains()
+}
+
+// SelectiveMeter is a Driver that can read the counters of single VMs.
+type SelectiveMeter interface {
+	// CounterSource returns nil if its hypervisor has only Memory and DiskStats.
+	CounterSource() counters.Source
 }
 
 // ProtectionReporter is a Driver whose platform backs guests up or replicates them.

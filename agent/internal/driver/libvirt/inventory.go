@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"headroom/agent/api"
+	"headroom/agent/hypervisor"
+	"headroom/agent/internal/counters"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -50,6 +52,35 @@ func (d *Driver) DiskStats(ctx context.Context) (map[string][]platform.DiskStats
 	return nil, nil
 }
 
+// poller is a hypervisor that is too expensive to ask for everything at each inventory.
+type poller interface {
+	counters.Source
+	PollDomains(ctx context.Context) ([]platform.Domain, error)
+	ForgetDomains()
+}
+
+var _ poller = (*hypervisor.Libvirt)(nil)
+
+// CounterSource implements driver.SelectiveMeter.
+func (d *Driver) CounterSource() counters.Source {
+	source, _ := d.hv.(counters.Source)
+	return source
+}
+
+// ForgetDomains implements driver.CachingLister.
+func (d *Driver) ForgetDomains() {
+	if hv, ok := d.hv.(poller); ok {
+		hv.ForgetDomains()
+	}
+}
+
+func (d *Driver) pollDomains(ctx context.Context) ([]platform.Domain, error) {
+	if hv, ok := d.hv.(poller); ok {
+		return hv.PollDomains(ctx)
+	}
+	return d.hv.Domains(ctx)
+}
+
 // DirtyRate measures for about a second.
 func (d *Driver) DirtyRate(ctx context.Context, id string) (float64, error) {
 	return d.hv.DirtyRate(ctx, id)
@@ -60,7 +91,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if ok, err := d.hv.Connected(); !ok {
 		return nil, fmt.Errorf("the hypervisor does not answer: %w", err)
 	}
-	domains, err := d.hv.Domains(ctx)
+	domains, err := d.pollDomains(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -32,10 +32,11 @@ type Driver struct {
 	ledger  *safety.Ledger
 
 	// work takes what Run is to do on a goroutine of its own.
-	work     chan func(context.Context)
-	vanished chan sighting // VMs that others may have moved away
-	ended    driver.EndedGuests
-	info     atomic.Pointer[platform.HostInfo]
+	work         chan func(context.Context)
+	vanished     chan sighting // VMs that others may have moved away
+	sharedMemory sharedMemoryCache
+	ended        driver.EndedGuests
+	info         atomic.Pointer[platform.HostInfo]
 	// onlineCPUs is the last count that compareCPUCount has read.
 	onlineCPUs atomic.Int64
 	underWay   atomic.Pointer[underWay]
@@ -140,6 +141,7 @@ func (d *Driver) isLeaving(guest platform.OtherGuest) bool {
 func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
 	dom, ok, err := d.manager.Lookup(ctx, d.toManagerID(id))
 	if ok {
+		dom.HasSharedMemory = !dom.IsContainer() && hasSharedMemory(dom.PID)
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.adoptFormerID(&dom)
@@ -156,7 +158,6 @@ func (d *Driver) completeDomain(dom *platform.Domain) {
 		d.completeContainer(dom)
 	} else {
 		d.manager.Processor().ClaimVendor(dom)
-		dom.HasSharedMemory = hasSharedMemory(dom.PID)
 	}
 	r := d.records[planner.VMID(dom.ID)]
 	m := &dom.Metadata

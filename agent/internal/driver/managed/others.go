@@ -39,6 +39,8 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.sharedMemory.markDomains(domains, hasSharedMemory)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	seen := make(map[planner.VMID]sighting, len(domains))

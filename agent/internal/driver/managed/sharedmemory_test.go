@@ -3,8 +3,12 @@ package managed
 import (
 	"os"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"headroom/agent/platform"
 )
 
 func TestSharedMemoryIsFound(t *testing.T) {
@@ -21,4 +25,27 @@ func TestSharedMemoryIsFound(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestListChecksSharedMemoryOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cache sharedMemoryCache
+		checks := 0
+		isShared := func(int) bool {
+			checks++
+			return true
+		}
+
+		for range 11 * 12 {
+			domains := []platform.Domain{{ID: "running", PID: 7}, {ID: "off"}}
+			cache.markDomains(domains, isShared)
+			if !domains[0].HasSharedMemory || domains[1].HasSharedMemory {
+				t.Fatalf("listed as %+v", domains)
+			}
+			time.Sleep(5 * time.Second)
+		}
+		if checks != 12+10 {
+			t.Errorf("%d checks, want 12 in the first minute and 10 later", checks)
+		}
+	})
 }

@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"context"
+
+	"headroom/agent/host"
+	"headroom/agent/internal/counters"
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/resource"
+	"headroom/agent/platform"
+)
+
+// troublePressure is the share of time that the host's tasks must wait for memory or I/O for its VMs to be watched closely.
+const troublePressure = 0.2
+
+// readCounters adds the guests' statistics to an inventory. They are optional: a VM that hangs must not stop planning.
+func (a *Agent) readCounters(ctx context.Context, inv *inventory) {
+	selective, ok := a.driver.(driver.SelectiveMeter)
+	if ok && selective.CounterSource() != nil {
+		inv.memory, inv.disks = a.counters.Poll(ctx, selective.CounterSource(), inv.domains)
+		return
+	}
+
+	inv.memory, _ = a.driver.Memory(ctx)
+	if meter, ok := a.driver.(platform.DiskMeter); ok {
+		inv.disks, _ = meter.DiskStats(ctx)
+	}
+}
+
+// reportActivity passes the published sample on to the schedule of the counters.
+func (a *Agent) reportActivity() {
+	now := a.view.Load()
+	isHigh := func(p *host.Pressure) bool { return p != nil && p.Some10 >= troublePressure }
+	isHostInTrouble := now.Resources.IsSwapping || isHigh(now.Measured.MemoryPressure) || isHigh(now.Measured.IOPressure)
+
+	for i := range now.VMs {
+		vm := &now.VMs[i]
+		a.counters.Observe(vm.Domain.ID, counters.Activity{
+			Cores:         vm.Rates.Used,
+			EmulatorCores: vm.Rates.Overhead,
+			DiskBytes:     vm.Rates.DiskRead + vm.Rates.DiskWrite,
+			MajorFaults:   vm.Rates.MajorFaults,
+			ResidentMiB:   vm.ResidentMiB,
+			IsInTrouble:   isHostInTrouble || vm.Usage.Outage != resource.NoOutage,
+		})
+	}
+}

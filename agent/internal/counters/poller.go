@@ -1,0 +1,91 @@
+// Package counters decides how often QEMU is asked for a VM's disk and balloon counters. A reading costs milliseconds in
+// three processes, while the kernel's figures are nearly free. So these say which VMs are worth a reading.
+//
+// Begin at [Poller]. The package must import no driver.
+package counters
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"headroom/agent/platform"
+)
+
+// Source reads the counters of some VMs, by UUID. It leaves out those that it cannot read now.
+type Source interface {
+	ReadCounters(ctx context.Context, ids []string) (map[string]platform.MemoryStats, map[string][]platform.DiskStats)
+}
+
+// Poller has the last counters of each VM. The zero value is ready for use. One goroutine calls Poll, and any may call Observe.
+type Poller struct {
+	mu     sync.Mutex
+	guests map[string]*guest // guarded by mu
+}
+
+// Observe takes one sample of a VM. It does not wait for a reading.
+func (p *Poller) Observe(id string, activity Activity) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.guests[id] != nil {
+		p.guests[id].noteActivity(activity, time.Now())
+	}
+}
+
+// Poll reads the counters that are due, and returns the latest ones of all VMs. Each has the time of its reading.
+func (p *Poller) Poll(ctx context.Context, source Source, domains []platform.Domain) (map[string]platform.MemoryStats, map[string][]platform.DiskStats) {
+	now := time.Now()
+	due := p.listDue(domains, now)
+
+	var memory map[string]platform.MemoryStats
+	var disks map[string][]platform.DiskStats
+	if len(due) > 0 {
+		memory, disks = source.ReadCounters(ctx, due)
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, id := range due {
+		stats, hasMemory := memory[id]
+		p.guests[id].noteReading(reading{at: now, memory: stats, hasMemory: hasMemory, disks: disks[id]})
+	}
+
+	memory = make(map[string]platform.MemoryStats, len(p.guests))
+	disks = make(map[string][]platform.DiskStats, len(p.guests))
+	for id, g := range p.guests {
+		if g.last.hasMemory {
+			memory[id] = g.last.memory
+		}
+		if len(g.last.disks) > 0 {
+			disks[id] = g.last.disks
+		}
+	}
+	return memory, disks
+}
+
+// listDue also forgets the VMs that no longer run.
+func (p *Poller) listDue(domains []platform.Domain, now time.Time) (due []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	guests := make(map[string]*guest, len(domains))
+	for i := range domains {
+		dom := &domains[i]
+		if !dom.State.Live() {
+			continue
+		}
+
+		g := p.guests[dom.ID]
+		if g == nil {
+			g = &guest{}
+		}
+		guests[dom.ID] = g
+		g.noteDomain(dom, now)
+		if g.isDue(dom.ID, now) {
+			due = append(due, dom.ID)
+		}
+	}
+	p.guests = guests
+	return due
+}
