@@ -11,7 +11,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +34,8 @@ import (
 const (
 	// footprintTime includes the hourly work.
 	footprintTime = 61 * time.Minute
+	// fullestTime is just before the open chunks are sealed.
+	fullestTime   = 54 * time.Minute
 	largeHostVMs  = 300
 	footprintText = "One agent with the default settings restarts with its real database, which has 90 days of all default signals for each VM. " +
 		"It answers a report on the 90 days, trains its forecasters, runs for an hour of virtual time, and compacts the database. " +
@@ -45,6 +49,7 @@ const (
 type footprint struct {
 	CPUPercent      float64 `json:"cpu_percent"`
 	PeakRSSMiB      float64 `json:"peak_rss_mib"`
+	LiveHeapMiB     float64 `json:"live_heap_mib"`
 	WrittenGBDay    float64 `json:"written_gb_day"`
 	DiskMB          float64 `json:"disk_mb"`
 	FirstReportCPUS float64 `json:"first_report_cpu_s"`
@@ -147,7 +152,9 @@ func runLargeHost(s *sites.Site, vms int) (used footprint) {
 	h.askForReport()
 	used.FirstReportCPUS = (runner.CPUTime() - cpuBefore).Seconds()
 	fmt.Fprintf(os.Stderr, "%d VMs: the first report took %.1f CPU seconds\n", vms, used.FirstReportCPUS)
-	time.Sleep(footprintTime)
+	time.Sleep(fullestTime)
+	used.LiveHeapMiB = measureLiveHeapMiB(s.T)
+	time.Sleep(footprintTime - fullestTime)
 	used.CPUPercent = 100 * (runner.CPUTime() - cpuBefore).Hours() / footprintTime.Hours()
 	used.DiskMB = float64(h.store.Stats().DiskBytes) / 1e6
 	written := readWrittenGB(s.T) - writtenBefore
@@ -213,6 +220,19 @@ func (h *largeHost) checkWorkWasDone() {
 	if stats := h.store.Stats(); stats.Damaged || stats.Corrupt+stats.Lost > 0 {
 		h.t.Errorf("the history is incomplete: %+v", stats)
 	}
+}
+
+func measureLiveHeapMiB(t *testing.T) float64 {
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+
+	if *heapProfile != "" {
+		file, err := os.Create(*heapProfile)
+		failOnError(t, err)
+		failOnError(t, errors.Join(pprof.WriteHeapProfile(file), file.Close()))
+	}
+	return float64(stats.HeapAlloc) / (1 << 20)
 }
 
 func resetPeakRSS(t *testing.T) {

@@ -21,6 +21,7 @@ var (
 	firstSeed    = flag.Int("first", 1, "`seed` of the first sequence")
 	parallel     = flag.Int("parallel", 10, "`number` of clusters that run at a time")
 	footprintVMs = flag.Int("footprint", 0, "only measure an agent with this `number` of VMs, in this process")
+	heapProfile  = flag.String("heapprofile", "", "with -footprint, write a profile of the live heap to this `file`")
 )
 
 // tally counts mishaps, and what went wrong with them.

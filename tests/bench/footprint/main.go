@@ -1,0 +1,97 @@
+// Command footprint measures what an agent costs its host on real libvirt, including the work that it causes in
+// libvirtd and QEMU. `make bench-footprint` runs it, as root. windows.go has the schedule, and page.go the figures.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"strconv"
+
+	"headroom/tests/bench/runner"
+)
+
+var (
+	program          = flag.String("bin", "bin/headroom", "the `program` to measure")
+	referenceProgram = flag.String("reference", "", "the `program` of release "+string(reference)+"; default: build it from the git history")
+	largeHostVMs     = flag.Int("vms", 100, "`number` of VMs on the largest host")
+	rounds           = flag.Int("rounds", 3, "`number` of windows for each observer")
+)
+
+// result is that of one part.
+type result struct {
+	Hosts  []hostResult `json:",omitempty"`
+	Memory *memory      `json:"footprint,omitempty"`
+}
+
+// memory is the part of bench-lifecycle's footprint that is shown here.
+type memory struct {
+	VMs         int
+	LiveHeapMiB float64 `json:"live_heap_mib"`
+	PeakRSSMiB  float64 `json:"peak_rss_mib"`
+	CPUPercent  float64 `json:"cpu_percent"`
+}
+
+var (
+	parts   = []string{"idle", "active", "heap"}
+	results = runner.Cases[result]{MayRepeat: func(*result) bool { return true }}
+)
+
+func main() {
+	results.DefineFlags()
+	runner.Main(runner.Benchmark[figures]{
+		Name: "footprint", Title: "What an agent costs its host", Summary: summary,
+		Parts: parts, KeepsResults: true, Measure: measureParts,
+	})
+}
+
+func measureParts(ctx context.Context, run *runner.Run) (figures, error) {
+	if *largeHostVMs < 1 || *rounds < 1 {
+		return figures{}, errors.New("-vms and -rounds must be at least 1")
+	}
+	if err := results.Load(run.Page); err != nil {
+		return figures{}, err
+	}
+
+	for _, part := range parts {
+		if !results.IsDue(part) {
+			continue
+		}
+		run.MeasurePart(ctx, part, func() error {
+			measured, err := measurePart(ctx, part)
+			if err != nil {
+				return err
+			}
+			return results.Add(part, measured)
+		})
+	}
+
+	run.LacksSections = len(results.ByName()) < len(parts)
+	return showResults(run.Page, results.ByName()), results.EndRun()
+}
+
+func measurePart(ctx context.Context, part string) (measured result, err error) {
+	sizes, turns := []int{*largeHostVMs, *largeHostVMs / 10, 0}, idleTurns
+	switch part {
+	case "heap":
+		return measureMemory(ctx)
+	case "active":
+		sizes, turns = []int{*largeHostVMs, 0}, activeTurns
+	}
+
+	err = withSite(ctx, sizes, part == "active", func(s *site) (err error) {
+		measured.Hosts, err = s.playRounds(ctx, turns)
+		return err
+	})
+	return measured, err
+}
+
+func measureMemory(ctx context.Context) (result, error) {
+	measured := result{Memory: &memory{VMs: *largeHostVMs}}
+	output, err := runProgram(ctx, "go", "run", "./tests/bench/lifecycle", "-footprint", strconv.Itoa(*largeHostVMs))
+	if err != nil {
+		return measured, err
+	}
+	return measured, json.Unmarshal(output, &measured)
+}
