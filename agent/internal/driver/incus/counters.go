@@ -73,7 +73,8 @@ func (m *Manager) fetchCounters(ctx context.Context) (managed.Counters, error) {
 	out := managed.NewCounters()
 	c, _ := m.cluster.Last()
 	list, err := m.list.Last()
-	if err != nil || len(list.instances) == 0 {
+	isMetered := func(in instance) bool { return c.hasVM(&in) && in.domainState() != platform.ShutOff }
+	if err != nil || !slices.ContainsFunc(list.instances, isMetered) {
 		return out, nil // Domains reports the error
 	}
 	answer, err := m.client.Call(ctx, http.MethodGet, "/1.0/metrics", nil, "")
@@ -88,7 +89,7 @@ func (m *Manager) fetchCounters(ctx context.Context) (managed.Counters, error) {
 	for i := range list.instances {
 		in := &list.instances[i]
 		id, figures := idOf(in), all[in.domainReference()]
-		if !c.hasVM(in) || in.domainState() == platform.ShutOff || seen[id] { // as in Domains, a UUID belongs to its first VM
+		if !isMetered(*in) || seen[id] { // as in Domains, a UUID belongs to its first VM
 			continue
 		}
 		seen[id] = true

@@ -51,6 +51,23 @@ func TestCountersComeFromTheMetrics(t *testing.T) {
 	}
 }
 
+func TestMetricsAreNotRequestedWithoutARunningVM(t *testing.T) {
+	stopped, container := newWeb(), newWeb()
+	stopped.Status = "Stopped"
+	container.Name, container.Type = "proxy", "container"
+	container.Config["volatile.uuid"] = "v"
+	m, daemon := newFake(t, stopped, container)
+	if _, err := m.Domains(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	daemon.calls = nil
+	_, err := m.fetchCounters(t.Context())
+	if err != nil || len(daemon.calls) > 0 {
+		t.Errorf("the calls %v, %v", daemon.calls, err)
+	}
+}
+
 func FuzzMetrics(f *testing.F) {
 	f.Add(webMetrics)
 	f.Fuzz(func(t *testing.T, text string) {
