@@ -13,6 +13,7 @@ func (a *Agent) addMemoryUse(p *planner.VM, v *vms.VM) {
 	dom := &v.Domain
 	p.GrowsWhenCopied = dom.HasSharedMemory && dom.HugePageKiB == 0 && dom.State.Live()
 	p.HasAutoBalloon = dom.HasAutoBalloon
+	p.Swapped = planner.MiB(v.Memory.SwappedMiB)
 	p.HasJustArrived = v.Memory.HasJustArrived
 	if v.ResidentMiB > 0 {
 		p.Resident = min(p.Memory, planner.MiB(v.ResidentMiB))

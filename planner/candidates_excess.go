@@ -95,7 +95,7 @@ func (s *source) addOvercommit(n *Need) {
 	if s.excess > 0 || s.h.MemoryOvercommit > 1 && s.use.Allocated > s.h.Capacity.Memory {
 		n.Overcommit = OvercommitAnywhere
 	}
-	n.RelievesMemory = s.expectsShortage && s.total.MainResource() == risk.Memory
+	n.RelievesMemory = s.total.Total > float64(s.p.Price()) && s.total.MainResource() == risk.Memory
 }
 
 func (s *source) describeExcess() string {

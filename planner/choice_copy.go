@@ -207,7 +207,7 @@ func (vm *VM) memoryBytes() float64 {
 	if !(vm.Resident > 0) || vm.Resident > vm.Memory {
 		return float64(vm.Memory) * mib
 	}
-	return float64(vm.Resident) * mib
+	return float64(min(vm.Memory, vm.Resident+max(0, vm.Swapped))) * mib
 }
 
 // dirtyShare is the share of its memory that a VM without a measured rate is taken to write each second.

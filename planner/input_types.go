@@ -113,6 +113,8 @@ type VM struct {
 	Memory   MiB   `json:"memory_mib"` // the most that it may allocate
 	// Resident is the memory in use, which a copy sends first; 0: all of Memory.
 	Resident MiB `json:"resident_mib,omitempty"`
+	// Swapped is in the swap of its host. A live migration reads it in.
+	Swapped MiB `json:"swapped_mib,omitempty"`
 	// MemoryNeed is a cautious figure for the memory that it may occupy on any host: see NeededMemory.
 	MemoryNeed MiB `json:"memory_need_mib,omitempty"`
 	// FullSizeCause is why MemoryNeed does not rest on its history; empty: it does.

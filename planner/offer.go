@@ -141,6 +141,7 @@ func (vm *VM) requiredCPU() (Demand, bool) {
 // may be granted if and only if Refusals is empty. A lease or copy of the same VM from the
 // same source is ignored, so a repeated probe gets the same answer.
 func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
+	h.MemoryPressure = h.MemoryPressure || need.RelievesMemory && h.HasNoCeiling // so that its own shortage has a risk
 	h = h.withoutNeed(need).withPromisedVM(now, &need).withAssumedDisks(&need).WithAssumedDemand()
 	h.Capacity.CPU += h.IsolatedCoresFor(&need)
 	o := Offer{

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-
-	"headroom/planner/internal/risk"
 )
 
 // This file decides whether a guest fits into a host's memory. Its full size must fit twice: below the ceiling of the
@@ -117,8 +115,8 @@ func (h *Host) sumMemoryFor(need *Need) memoryLedger {
 	if h.HasNoCeiling && isInScope {
 		left.unallocated = MiB(math.Inf(1))
 	}
-	if need.RelievesMemory {
-		left.unneeded += h.sumUnsharedPeaks()
+	if need.RelievesMemory && !need.Drain {
+		left.unneeded += h.sumIdleNeeds()
 	}
 	return left
 }
@@ -126,27 +124,17 @@ func (h *Host) sumMemoryFor(need *Need) memoryLedger {
 // FreeMemoryFor returns the largest size that the guest of a need may have.
 func (h *Host) FreeMemoryFor(need *Need) MiB { return h.sumMemoryFor(need).findFree() }
 
-// sumUnsharedPeaks returns by how much the guests' needs exceed the most that they have used at one time. A guest may
-// take that memory only if its own host runs out, which is certain harm.
-func (h *Host) sumUnsharedPeaks() MiB {
-	const leastSteps = risk.HistorySteps / 7
-
-	var needed, present MiB
-	var together [risk.HistorySteps]float32
+// sumIdleNeeds returns by how much the guests' needs exceed their near forecasts. A guest may take that memory only if
+// its own host runs out. The risk of both hosts over the week then decides, because peaks need not coincide.
+func (h *Host) sumIdleNeeds() (sum MiB) {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		past := vm.Observed.Mem.Past
-		if !vm.hasProvenUse() || vm.HasJustArrived || h.isArriving(vm.ID) || len(past) < leastSteps {
-			continue
-		}
-
-		needed += vm.NeededMemory()
-		present += max(vm.UsedMemory(), MiB(finiteOrZero(vm.Mem.Peak.Mean())))
-		for age := range min(len(past), len(together)) {
-			together[age] += past[len(past)-1-age]
+		if vm.hasProvenUse() && vm.Mem.Ready && !vm.HasJustArrived && !h.isArriving(vm.ID) {
+			soon := max(vm.UsedMemory(), MiB(finiteOrZero(p90(vm.Mem.Peak))))
+			sum += max(0, vm.NeededMemory()-soon)
 		}
 	}
-	return max(0, needed-max(present, MiB(slices.Max(together[:]))))
+	return sum
 }
 
 // competesForMemory reports whether memory is a resource whose shortage has a risk.

@@ -19,9 +19,9 @@ const processMemoryAge = time.Minute
 // memoryMeter has what VM.Memory is worked out from.
 type memoryMeter struct {
 	peak weeklyPeak
-	// swappedMiB and highestMiB are the kernel's VmSwap and VmHWM, as of readAt.
-	swappedMiB, highestMiB float64
-	readAt                 time.Time
+	// highestMiB is the kernel's VmHWM, as of readAt.
+	highestMiB float64
+	readAt     time.Time
 	// storedMiB is the peak of week.
 	week      *Week
 	storedMiB float64
@@ -45,9 +45,9 @@ type swapReader interface {
 func (m *Monitor) updateMemoryPeak(now time.Time, v *trackedVM) {
 	meter := &v.memory
 	if now.Sub(meter.readAt) >= processMemoryAge && v.ResidentMiB > 0 {
-		meter.swappedMiB, meter.highestMiB = m.readProcessMemory(&v.Domain)
+		v.Memory.SwappedMiB, meter.highestMiB = m.readProcessMemory(&v.Domain)
 		meter.readAt = now
-		meter.peak.observe(now, v.ResidentMiB+meter.swappedMiB)
+		meter.peak.observe(now, v.ResidentMiB+v.Memory.SwappedMiB)
 	}
 
 	if v.Domain.State == platform.Running && !v.Domain.Incoming && v.WhyUnmeasured == "" {

@@ -174,9 +174,9 @@ func TestTables(t *testing.T) {
 			RSSMiB: p(3000), Method: "holt", Mode: "auto", Guard: "paused", HotSpots: []string{"rise: from 0.1 to 0.5"}},
 		{Name: "db", State: "paused", VCPUs: 1, MemoryMiB: 512, Why: "not running: paused", Mode: "advise", Guard: "paused"},
 	}
-	want := `NAME  STATE    VCPUS  MEMORY(MiB)  RESIDENT(MiB)  USED(cores)  WAIT(cores)  P50(cores)  P90(cores)  METHOD  MODE    GUARD        IOPS  LOST  NOTE
-web   running  2      4096         3000           0.50         0.12         0.60        0.90        holt    auto    paused-copy  -     -     rise
-db    paused   1      512          -              -            -            -           -           -       advise  paused-copy  -     -     not running: paused
+	want := `NAME  STATE    VCPUS  MEMORY(MiB)  RESIDENT(MiB)  NEEDED(MiB)  USED(cores)  WAIT(cores)  P50(cores)  P90(cores)  METHOD  MODE    GUARD        IOPS  LOST  NOTE
+web   running  2      4096         3000           -            0.50         0.12         0.60        0.90        holt    auto    paused-copy  -     -     rise
+db    paused   1      512          -              -            -            -            -           -           -       advise  paused-copy  -     -     not running: paused
 `
 	rows := [][]string{vmCells(&vms[0]), vmCells(&vms[1])}
 	if got := renderTable(func(w *tabwriter.Writer) { (&env{verbose: true}).writeColumns(w, vmColumns, rows) }); got != want {

@@ -11,6 +11,8 @@ import (
 type MemoryEvidence struct {
 	// PeakMiB is the most that it has had resident or swapped out within a week, on any host; 0: it is not measured.
 	PeakMiB float64
+	// SwappedMiB is in the swap of its host now.
+	SwappedMiB float64
 	// BootedAt is when it was started, on any host.
 	BootedAt time.Time
 	// IsShort is true while it waits for memory.

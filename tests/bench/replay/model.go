@@ -31,7 +31,7 @@ type modelSite struct {
 	vms     []modelVM
 	start   []int // the host of each VM
 	seconds int
-	// overcommit is the setting memory_overcommit. It binds the baseline too.
+	// overcommit is how many times a host's memory the baseline may allocate.
 	overcommit float64
 	// timing chooses the bursts, the noise, and when and in which order the agents start.
 	timing int
@@ -76,7 +76,6 @@ func (vm *modelVM) needAt(at time.Time) hostmodel.Need {
 func (s *modelSite) run(t *testing.T, mode planner.Mode, fn func(*sites.Site)) {
 	sites.Run(t, string(mode), func(cluster *sites.Site) {
 		cluster.UseDefaults()
-		cluster.Config.Planner.MemoryOvercommit = s.overcommit
 		for _, spec := range s.hosts {
 			cluster.AddHostWithoutAgent(spec)
 		}

@@ -136,8 +136,8 @@ const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB, 
   downtime, a tenth of the VM's work while its memory is copied, and the first saturation of each disk.
 - Each site uses the first seed at which no host is full for the first 30 minutes, one is full for 15 minutes later, the VMs lose
   0.5 % of their time, and some fixed placement avoids 90 % of that loss. No balancer's result enters that choice.
-- Agents start with a week of each VM's demand for all resources, and with no learned limit. The only changed settings are
-  ` + "`memory_overcommit = 4` at the memory sites, and `disks=\"move\"`" + ` at the disk sites.
+- Agents start with a week of each VM's demand for all resources, and with no learned limit. The only changed setting is
+  ` + "`disks=\"move\"`" + ` at the disk sites.
 - The fixed baseline migrates on the same simulated hosts. It sees the true demand of the last minute, and the true capacity of each pool
   without the host's own use: for SMT the physical cores, and with balloons the level at which they inflate.
 `

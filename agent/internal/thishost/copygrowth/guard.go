@@ -91,7 +91,8 @@ func sumArrivals(h *planner.Host) (sum planner.MiB) {
 	return sum
 }
 
-// findGrowth assumes the worst for a VM that is not measured.
+// findGrowth assumes the worst for a VM that is not measured. Swapped pages are read in too, but keep no VM from
+// leaving: each one leaves its place in the swap to another page.
 func findGrowth(vm *planner.VM) planner.MiB {
 	if !vm.GrowsWhenCopied {
 		return 0
@@ -127,7 +128,7 @@ func (g *Guard) findFree(except planner.VMID, h *planner.Host, memory *host.Memo
 
 		isLeaving := slices.Contains(h.Outgoing, vm.ID) || time.Since(g.startedAt[vm.ID]) < startTime
 		if isLeaving && vm.ID != except {
-			promised += findGrowth(vm)
+			promised += max(findGrowth(vm), vm.Swapped)
 		}
 	}
 	return min(unoccupied, planner.MiB(memory.FreeForVMsMiB())) - promised
