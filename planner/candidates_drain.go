@@ -248,8 +248,11 @@ func (k DrainCheck) WhyStays(vm *VM) []Refusal {
 
 // WhyNotTo lists what keeps a VM of that host from going to another one, of what that does not say itself.
 func (k DrainCheck) WhyNotTo(vm *VM, to HostID) []Refusal {
+	planned := k.newCandidate(vm)
+	planned.step.To = to // as in the round, which asks a busy destination again at once
+
 	isByGossipOnly := func(r Refusal) bool { return r.holdsForAnyVM() || r.Kind == RefuseStale }
-	return append(slices.DeleteFunc(k.round.refusalsOfHost(k.newCandidate(vm), to), isByGossipOnly), k.copyRefusals(vm, to)...)
+	return append(slices.DeleteFunc(k.round.refusalsOfHost(planned, to), isByGossipOnly), k.copyRefusals(vm, to)...)
 }
 
 func (k DrainCheck) newCandidate(vm *VM) *candidate {

@@ -39,5 +39,10 @@ func TestDrainRetriesABusyHostOnce(t *testing.T) {
 	for _, retries := range []bool{true, false} {
 		w.states["a"] = w.states["a"].NoteRefused(w.now, "web", busy, w.policy)
 		checkMigration(t, w.round("a"), CauseDrain, retries)
+
+		check := NewDrainCheck(w.now, *w.hosts["a"], DrainOrder{}, []Peer{{ID: "b", Alive: true, Free: map[string]int{}}}, w.states["a"], w.policy)
+		if why := check.WhyNotTo(check.FindGuest("web"), "b"); hasKind(why, RefuseBackoff) == retries {
+			t.Errorf("the round retries: %t; the plan finds %v", retries, why)
+		}
 	}
 }
