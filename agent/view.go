@@ -73,6 +73,7 @@ func (a *Agent) addMigrationsAndCommands(host planner.Host, now migration.Snapsh
 	}
 	host.UnmetNeeds = a.cluster.UnmetNeeds()
 	host.Avoided = a.gate.WhyAvoided()
+	host.IsStartingGuests = a.gate.IsStartingGuests()
 	maintenance := a.hostInfo().Maintenance
 	host.InMaintenance = maintenance != ""
 	host.ArrivalsFail = cmp.Or(maintenance, a.gate.WhyCordoned(), a.power.WhyClosed(), a.cluster.WhyArrivalsFail())

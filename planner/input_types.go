@@ -423,6 +423,8 @@ type Host struct {
 	AwaitsDrain bool `json:"awaits_drain,omitempty"`
 	// Avoided is why the host takes no VM for load balancing or packing, such as a recent crash; empty: it takes them.
 	Avoided string `json:"avoided,omitempty"`
+	// IsStartingGuests is true shortly after a reboot. The host then takes no VM for relief either.
+	IsStartingGuests bool `json:"is_starting_guests,omitempty"`
 	// ArrivalsFail is why the host only takes the VMs that an operator sends: it is cordoned, or those of several
 	// hosts failed to arrive. Empty: it takes them.
 	ArrivalsFail string `json:"arrivals_fail,omitempty"`

@@ -154,7 +154,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Refusals = []Refusal{refuse(RefuseMissingData, "data of %s is missing: %s", h.displayName(), missing[0])}
 		return o
 	}
-	o.Refusals = append(h.Refusals(&need, p), h.swapRefusals(&need)...)
+	o.Refusals = slices.Concat(h.Refusals(&need, p), h.swapRefusals(&need), h.refuseWhileStarting(&need))
 	if need.Method != MethodLive {
 		return h.completeOfflineOffer(o, &need)
 	}

@@ -77,6 +77,7 @@ func newRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand
 	r.noteDrain()
 	r.State = r.watchOverload(r.State)
 	r.dropObsoleteWait()
+	r.watchSurge()
 	r.recordInputs()
 	return r
 }
@@ -97,7 +98,7 @@ func (r *Round) decide() {
 		d.setAction(ActionStay, "this host is being drained, and asks the others where its VMs can go")
 		return
 	}
-	if why := r.State.WhyAwaitsSwap(r.h, cmp.Or(r.h.drainCause(), CauseContention)); why != "" {
+	if why := cmp.Or(r.State.WhyAwaitsSwap(r.h, cmp.Or(r.h.drainCause(), CauseContention)), r.whyAwaitsSurge()); why != "" {
 		d.setAction(ActionStay, "%s", why)
 		r.State.Rest = nil
 		return

@@ -66,6 +66,9 @@ type State struct {
 	// AwaitedHost is the busy destination for which an overloaded host waits. WaitingSince is when it began to wait for any.
 	AwaitedHost  HostID    `json:"awaited_host,omitempty"`
 	WaitingSince time.Time `json:"waiting_since,omitzero"`
+	// SurgeSince is when a host without a payback period began to lack CPU, and SurgeGuests how many guests it had then.
+	SurgeSince  time.Time `json:"surge_since,omitzero"`
+	SurgeGuests int       `json:"surge_guests,omitempty"`
 	// Swap is nil unless one is under way.
 	Swap *Swap `json:"swap,omitempty"`
 	// AdvisedVM and AdvisedHost are the migration that was last proposed to the operator.

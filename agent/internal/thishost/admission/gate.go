@@ -47,6 +47,8 @@ type state struct {
 
 	// BootedAt is when the agent first ran after the latest reboot, with or without a drain.
 	BootedAt time.Time `json:"booted_at,omitzero"`
+	// GuestStartedAt is when the latest guest of that boot has started, or when the first was expected.
+	GuestStartedAt time.Time `json:"guest_started_at,omitzero"`
 
 	Crashes   int       `json:"crashes,omitempty"`
 	CrashedAt time.Time `json:"crashed_at,omitzero"`
@@ -62,6 +64,8 @@ type Gate struct {
 	stored *journalmap.Map[string, state]
 	// peakAt is when RecentVMs last ran. It is only used within edits of stored.
 	peakAt time.Time
+	// lastListed is the previous observation with guests. It is used likewise.
+	lastListed Observation
 	// arrivals has the time at which each VM last migrated to this host.
 	arrivals *journalmap.Map[planner.VMID, time.Time]
 	// ownMemory has a day's samples of the memory that the host uses itself, in MiB.
@@ -100,6 +104,9 @@ func (s *state) noteReboot(now time.Time) {
 		return
 	}
 	s.RebootedAt, s.AwaitedVMs = now, s.RecentVMs
+	if s.AwaitedVMs > 0 {
+		s.GuestStartedAt = now
+	}
 	if s.HasStopped {
 		return
 	}
@@ -138,6 +145,8 @@ func (g *Gate) Observe(o Observation) error {
 		if !o.IsListed {
 			return
 		}
+		s.noteGuestStarts(g.lastListed, o)
+		g.lastListed = o
 		if o.Running >= s.RecentVMs || time.Since(g.peakAt) > shutdownTime {
 			s.RecentVMs, g.peakAt = o.Running, time.Now()
 		}
@@ -228,6 +237,8 @@ func (g *Gate) WhyAvoided() string {
 		return describeUntil("the host was rebooted, and not all its VMs have started", s.RebootedAt.Add(rebootTime))
 	case time.Since(s.EmptiedAt) < manualTime:
 		return describeUntil("a VM was migrated away by hand", s.EmptiedAt.Add(manualTime))
+	case g.IsStartingGuests():
+		return describeUntil("the host was rebooted, and its guests are starting", s.GuestStartedAt.Add(guestStartTime))
 	}
 	return ""
 }

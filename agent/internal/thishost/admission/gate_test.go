@@ -40,11 +40,43 @@ func TestWhichRebootsCount(t *testing.T) {
 		"VMs have started":        {shutdown, "2", Observation{Running: 3, ShutOff: 1}, false},
 		"VMs are elsewhere":       {shutdown, "2", Observation{}, false},
 	} {
-		journal := &historytest.Journal{}
-		boot(t, journal, "1", c.before...)
-		if why := boot(t, journal, c.bootID, c.after).WhyAvoided(); (why != "") != c.isAvoided {
-			t.Errorf("%s: %q", name, why)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			journal := &historytest.Journal{}
+			boot(t, journal, "1", c.before...)
+			g := boot(t, journal, c.bootID, c.after)
+
+			time.Sleep(guestStartTime)
+			if why := g.WhyAvoided(); (why != "") != c.isAvoided {
+				t.Errorf("%s: %q", name, why)
+			}
+		})
+	}
+}
+
+func TestWhichGuestStartsCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		after            time.Duration
+		running, shutOff int
+		isStarting       bool
+	}{
+		"none has started yet":  {time.Minute, 0, 3, true},
+		"all are elsewhere":     {time.Minute, 0, 0, false},
+		"none starts":           {5 * time.Minute, 0, 3, false},
+		"one starts late":       {5 * time.Minute, 1, 2, true},
+		"one migrates here":     {5 * time.Minute, 1, 3, false},
+		"one starts much later": {time.Hour, 1, 2, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			journal := &historytest.Journal{}
+			boot(t, journal, "1", Observation{Running: 3})
+			g := boot(t, journal, "2", Observation{ShutOff: 3})
+
+			time.Sleep(c.after)
+			err := g.Observe(Observation{IsListed: true, Running: c.running, ShutOff: c.shutOff})
+			if err != nil || g.IsStartingGuests() != c.isStarting {
+				t.Errorf("%s: want %t: %v", name, c.isStarting, err)
+			}
+		})
 	}
 }
 
