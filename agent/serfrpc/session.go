@@ -129,7 +129,7 @@ func (c *session) refuse(h requestHeader) error {
 	if shape.hasReply { // the client reads one even after an error
 		body = struct{}{}
 	}
-	return c.send(h.Seq, "headroom refuses "+h.Command+": this port is read-only; `headroom --help` lists the commands that do more", body)
+	return c.send(h.Seq, "headroom refuses "+h.Command+": this port is read-only; `headroom help --all` lists the commands that do more", body)
 }
 
 func (c *session) answerHandshake(seq uint64) error {

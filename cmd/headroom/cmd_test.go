@@ -72,7 +72,7 @@ func TestExitCodes(t *testing.T) {
 }
 
 func TestHelpNamesEveryCommand(t *testing.T) {
-	out, code, err := runHeadroom(t, "--help")
+	out, code, err := runHeadroom(t, "help", "--all")
 	if code != cli.ExitOK {
 		t.Fatal(err)
 	}

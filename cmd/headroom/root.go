@@ -40,10 +40,12 @@ func (e *env) useClient() *api.Client {
 	return e.client
 }
 
-const rootLong = `headroom is a load balancer for virtual machines. It balances the hosts of a cluster, and
+const rootSummary = `headroom is a load balancer for virtual machines. It balances the hosts of a cluster, and
 live-migrates VMs before they have to compete for CPU, memory, disk or network. It also
 drains hosts for maintenance, and checks N+1 failover capacity. One agent runs on every
-hypervisor. There is no central scheduler.
+hypervisor. There is no central scheduler.`
+
+const rootLong = rootSummary + `
 
 Most commands talk to the agent of this host. With a certificate from
 "headroom cert operator" they work from any machine: commands for a VM find its host
@@ -88,6 +90,7 @@ func newRootFor(e *env) *cobra.Command {
 	addCommands(root, e)
 	addVerboseFlags(root, e)
 	refuseUnknownCommands(root)
+	shortenFirstHelp(root)
 	return root
 }
 
@@ -100,7 +103,7 @@ var otherWords = map[string][]string{
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
 	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"predict"}, "migrations": {"tasks"}, "history": {"stats", "usage", "graph"},
 	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"}, "health": {"problems", "alerts", "alarms"},
-	"maintain": {"update", "upgrade", "patch", "reboot", "rolling"}, "install": {"deploy", "setup", "bootstrap"},
+	"maintain": {"update", "upgrade", "patch", "reboot", "rolling"}, "install": {"deploy", "setup", "bootstrap", "uninstall", "remove"},
 }
 
 // The help lists the commands in the order of addCommands, the common ones first.
