@@ -20,6 +20,7 @@ import (
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/distro"
 )
 
 // Kinds of claims that follow from the VM's host. The others are those of its definition.
@@ -150,12 +151,13 @@ func checkClaim(h *HostInfo, c Claim) error {
 	switch kind := kindOf(c); {
 	case kind == claimOtherHost && c.Value == h.UUID:
 		return fmt.Errorf("both hosts have the UUID %s, so libvirt takes them for one: "+
-			"set another host_uuid in libvirtd.conf on one of them, and restart libvirtd", h.UUID)
+			"set another host_uuid in %s.conf on one of them, and restart %[2]s", h.UUID, distro.FindLibvirtDaemon())
 	case kind == claimProcessor && h.Processor != "" && withoutStepping(c.Value) != withoutStepping(h.Processor):
 		return fmt.Errorf("it uses its host's whole processor (%s), and this host has another one (%s): "+
 			"give the VM a CPU model that all hosts have, and start it again", c.Value, h.Processor)
 	case kind == definition.SecurityModel && !slices.Contains(h.SecurityModels, c.Value):
-		return fmt.Errorf("it is confined by %s, which libvirt does not use here: set security_driver in qemu.conf, and restart libvirtd", c.Value)
+		return fmt.Errorf("it is confined by %s, which libvirt does not use here: set security_driver in qemu.conf, and restart %s",
+			c.Value, distro.FindLibvirtDaemon())
 	}
 	return nil
 }
@@ -286,7 +288,7 @@ func nameIfClaims(x *libvirt.Domain, c Claim) (string, error) {
 func (d *Libvirt) checkTunnelAllowed() error {
 	if d.dialect.processes && d.qemuConf.Read(qemu.ConfPath).ForcesTLS {
 		return errors.New("migrate_tls_force in " + qemu.ConfPath + " forbids the agents' own encryption: " +
-			"remove it and restart libvirtd, or set libvirt.migrate_uri and migration.tls")
+			"remove it and restart " + distro.FindLibvirtDaemon() + ", or set libvirt.migrate_uri and migration.tls")
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"headroom/internal/distro"
 	"headroom/planner/negotiate"
 )
 
@@ -60,7 +61,8 @@ func (m *Manager) recoverJournal(ctx context.Context) error {
 // dropCopy ends the copy of a migration whose tunnel has ended with the last agent.
 func (m *Manager) dropCopy(ctx context.Context, vm negotiate.VMID) {
 	if err := m.opts.Hypervisor.DropCopy(ctx, string(vm)); err != nil {
-		m.opts.Logger.Warn("the copy of an earlier migration has not ended: restart libvirtd if the VM cannot be controlled", "vm", vm, "err", err)
+		m.opts.Logger.Warn("the copy of an earlier migration has not ended: restart "+distro.FindLibvirtDaemon()+" if the VM cannot be controlled",
+			"vm", vm, "err", err)
 	}
 }
 

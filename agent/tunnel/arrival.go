@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/tunnel/libvirtrpc"
+	"headroom/internal/distro"
 	"headroom/planner/negotiate"
 )
 
@@ -61,7 +62,8 @@ func (d *Destination) CancelArrivals(ctx context.Context) error {
 }
 
 func (d *Destination) warnOfRest(err error) {
-	d.Logger.Warn("a failed incoming migration may have left a domain behind: restart libvirtd and then headroom, which does not affect other VMs", "err", err)
+	d.Logger.Warn("a failed incoming migration may have left a domain behind: restart "+distro.FindLibvirtDaemon()+
+		" and then headroom, which does not affect other VMs", "err", err)
 }
 
 // cancelNoted cancels the arrival of a note, unless libvirt has forgotten it.

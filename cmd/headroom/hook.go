@@ -13,6 +13,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
+	"headroom/internal/distro"
 )
 
 // hookCmd installs headroom's hook for libvirt, and is that hook.
@@ -105,8 +106,8 @@ func (c *hookCmd) installHook() error {
 		case !changed:
 			fmt.Fprintf(w, "%s is already installed\n", p.Path())
 		case first:
-			fmt.Fprintf(w, "installed %s\nRestart libvirtd now: it looks for its first hook only when it starts\n"+
-				"(systemctl restart libvirtd, or virtqemud; running VMs are not affected).\n", p.Path())
+			fmt.Fprintf(w, "installed %s\nRestart %s now: it looks for its first hook only when it starts\n"+
+				"(systemctl restart %[2]s; running VMs are not affected).\n", p.Path(), distro.FindLibvirtDaemon())
 		default:
 			fmt.Fprintf(w, "installed %s\n", p.Path())
 		}
@@ -123,7 +124,7 @@ func (c *hookCmd) removeHook() error {
 			fmt.Fprintln(w, "the hook is not installed")
 			return
 		}
-		fmt.Fprintf(w, "removed %s; libvirtd needs no restart\n", strings.Join(removed, ", "))
+		fmt.Fprintf(w, "removed %s; %s needs no restart\n", strings.Join(removed, ", "), distro.FindLibvirtDaemon())
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/hook"
 	"headroom/agent/hypervisor"
 	"headroom/agent/redact"
+	"headroom/internal/distro"
 )
 
 // checkPlatform checks the manager of this host, or else its libvirt.
@@ -27,7 +28,7 @@ func checkLibvirt(ctx context.Context, cfg config.Config) Finding {
 	}
 	d, err := hypervisor.Open(ctx, hypervisor.Options{URI: cfg.Libvirt.URI, Timeout: cfg.Libvirt.Timeout.Duration})
 	if err != nil {
-		return newFailure(check, err.Error(), "install libvirt: apt install libvirt-daemon-system, or dnf install libvirt")
+		return newFailure(check, err.Error(), distro.AdviseInstallingLibvirt())
 	}
 	defer d.Close()
 	daemon, units := newUnitStates(ctx).findLibvirtUnits(hypervisor.TransportOf(cfg.Libvirt.URI).Scheme)
