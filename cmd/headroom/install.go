@@ -25,6 +25,7 @@ type installCmd struct {
 	notifyURLFile          string
 	network                netip.Prefix
 	dryRun, yes            bool
+	removes, purges        bool
 
 	prompt   install.Prompt
 	sessions []*install.Session
@@ -38,8 +39,11 @@ The command inspects all hosts, shows what it will change, and asks first. Repea
 failure, to add a host, or with a newer package to upgrade one host at a time. Members keep
 their settings, and a member of another cluster is refused.
 
-It runs your ssh, with your configuration, agent and jump hosts, and checks host keys even if
-StrictHostKeyChecking is off. Log in as root, or as a user who may use sudo.
+With --remove, the hosts leave their cluster, and lose the package, its libvirt hook, their
+keys and their API tokens. All guests keep running.
+
+The command runs your ssh, with your configuration, agent and jump hosts, and checks host keys
+even if StrictHostKeyChecking is off. Log in as root, or as a user who may use sudo.
 
 Run it on a machine that you trust and that is not a hypervisor: the cluster's certificate
 authority stays there. The hosts must reach each other at ports 7946 and 7947, and this
@@ -47,12 +51,20 @@ machine must reach them at 7947. Firewalls are not changed.`
 
 func (c *installCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "install HOST...", Short: "Install headroom on hosts over SSH, and join them to a cluster", Long: installLong,
-		Example: "  headroom install root@hv1 root@hv2 root@hv3\n  headroom install hv4 --network 10.0.1.0/24 --dry-run",
-		Args:    cli.RangeArgs(1, maxInstallHosts),
+		Use: "install HOST...", Short: "Install, upgrade or remove headroom on hosts over SSH", Long: installLong,
+		Example: "  headroom install root@hv1 root@hv2 root@hv3\n  headroom install hv4 --network 10.0.1.0/24 --dry-run\n" +
+			"  headroom install --remove root@hv1 root@hv2 root@hv3",
+		Args: cli.RangeArgs(1, maxInstallHosts),
 		RunE: func(cmd *cobra.Command, targets []string) error {
+			if err := c.checkUsage(cmd, targets); err != nil {
+				return err
+			}
+
 			c.prompt = install.Prompt{In: cmd.InOrStdin(), Out: c.errOut}
 			defer c.closeSessions()
+			if c.removes {
+				return c.removeFromHosts(cmd.Context(), targets)
+			}
 			return c.installHosts(cmd.Context(), targets)
 		},
 	}
@@ -67,6 +79,8 @@ func (c *installCmd) newCommand() *cobra.Command {
 		"`file` with the URL to which the hosts send notifications (default for hosts without one: that of an earlier run)")
 	f.StringVar(&c.operator, "operator", "", "`name` in your certificate (default: your user name)")
 	f.StringVar(&c.sshConfig, "ssh-config", "", "`file` to use instead of ~/.ssh/config")
+	f.BoolVar(&c.removes, "remove", false, "remove headroom from the hosts, and keep its settings and history")
+	f.BoolVar(&c.purges, "purge", false, "with --remove, also delete the settings and the history")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan, and change nothing")
 	f.BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
@@ -81,11 +95,6 @@ func (c *installCmd) textOutput() io.Writer {
 }
 
 func (c *installCmd) installHosts(ctx context.Context, targets []string) error {
-	for _, target := range targets {
-		if err := install.CheckTarget(target); err != nil {
-			return fmt.Errorf("%w: %w", cli.ErrUsage, err)
-		}
-	}
 	cluster, err := c.readCluster()
 	if err != nil {
 		return err
@@ -145,12 +154,26 @@ func (c *installCmd) chooseDir() (string, error) {
 	return filepath.Abs(dir)
 }
 
-// planHosts inspects one host at a time, because ssh and sudo may ask questions.
 func (c *installCmd) planHosts(ctx context.Context, cluster install.Cluster, targets []string) (install.Plan, error) {
 	packages, err := install.ReadPackages(c.packages)
 	if err != nil {
 		return install.Plan{}, err
 	}
+
+	hosts, errInspect := c.inspectHosts(ctx, targets, packages)
+	if ctx.Err() != nil {
+		return install.Plan{}, ctx.Err()
+	}
+
+	plan, err := install.MakePlan(cluster, hosts, packages, c.network)
+	if err := errors.Join(errInspect, err); err != nil {
+		return plan, fmt.Errorf("nothing was changed:\n%w", err)
+	}
+	return plan, nil
+}
+
+// inspectHosts returns the hosts that answer, and the errors of the others. It inspects one at a time, because ssh and sudo may ask questions.
+func (c *installCmd) inspectHosts(ctx context.Context, targets []string, packages map[string]install.Package) ([]install.Host, error) {
 	var hosts []install.Host
 	var obstacles []error
 	for _, target := range targets {
@@ -158,7 +181,7 @@ func (c *installCmd) planHosts(ctx context.Context, cluster install.Cluster, tar
 		host, err := c.inspectHost(ctx, target, packages)
 		switch {
 		case ctx.Err() != nil:
-			return install.Plan{}, ctx.Err()
+			return nil, ctx.Err()
 		case err != nil:
 			obstacles = append(obstacles, fmt.Errorf("%s: %w", target, err))
 		default:
@@ -166,11 +189,7 @@ func (c *installCmd) planHosts(ctx context.Context, cluster install.Cluster, tar
 		}
 	}
 	cli.WriteRow(c.errOut)
-	plan, err := install.MakePlan(cluster, hosts, packages, c.network)
-	if err := errors.Join(append(obstacles, err)...); err != nil {
-		return plan, fmt.Errorf("nothing was changed:\n%w", err)
-	}
-	return plan, nil
+	return hosts, errors.Join(obstacles...)
 }
 
 func (c *installCmd) inspectHost(ctx context.Context, target string, packages map[string]install.Package) (install.Host, error) {

@@ -34,8 +34,9 @@ type installer struct {
 	notify     notifyTarget
 
 	// serial is held for steps that run on one host at a time.
-	serial           sync.Mutex
-	hasUpgradeFailed bool // guarded by serial
+	serial sync.Mutex
+	// brokenHost stops all further upgrades. It is guarded by serial while hosts are changed.
+	brokenHost *HostPlan
 
 	outMu sync.Mutex
 	out   io.Writer // guarded by outMu
@@ -55,19 +56,53 @@ func (p Plan) Apply(ctx context.Context, out io.Writer) error {
 		}
 		defer i.invitation.stop()
 	}
-	failures := make([]error, len(p.Hosts))
+	if err := i.changeInOrder(ctx, p.Hosts); err != nil {
+		return err
+	}
+	return i.checkHosts(ctx, p)
+}
+
+// changeInOrder upgrades no working agent while that of another member is down, which an earlier run may have caused.
+func (i *installer) changeInOrder(ctx context.Context, hosts []HostPlan) error {
+	if !slices.ContainsFunc(hosts, HostPlan.isAgentDown) {
+		return i.changeHosts(ctx, hosts)
+	}
+
+	var first, later []HostPlan
+	for _, h := range hosts {
+		if h.host.isGossiping && slices.Contains(h.Steps, StepUpgrade) {
+			later = append(later, h)
+		} else {
+			first = append(first, h)
+		}
+	}
+
+	err := i.changeHosts(ctx, first)
+	return errors.Join(err, i.changeHosts(ctx, later))
+}
+
+func (h HostPlan) isAgentDown() bool { return h.host.isMember() && !h.host.isGossiping }
+
+func (i *installer) changeHosts(ctx context.Context, hosts []HostPlan) error {
+	failures := make([]error, len(hosts))
 	var group errgroup.Group
 	group.SetLimit(maxParallelHosts)
-	for n, h := range p.Hosts {
+	for n, h := range hosts {
 		group.Go(func() error {
 			failures[n] = i.changeHost(ctx, h)
 			return failures[n]
 		})
 	}
-	if group.Wait() != nil {
-		return errors.Join(failures...)
+	if group.Wait() == nil {
+		return nil
 	}
-	return i.checkHosts(ctx, p)
+
+	for n, h := range hosts {
+		if failures[n] != nil && h.isAgentDown() && i.brokenHost == nil {
+			i.brokenHost = &h
+		}
+	}
+	return errors.Join(failures...)
 }
 
 // checkHosts waits until the first host and each new one see the cluster, and prints what the new ones lack.
@@ -134,14 +169,16 @@ const checkAgentScript = `systemctl -q is-active headroom || { echo "the agent h
 
 // upgradePackage keeps a broken package from stopping more than one agent.
 func (i *installer) upgradePackage(ctx context.Context, h HostPlan) error {
-	if i.hasUpgradeFailed {
-		return errors.New("skipped, because the upgrade of another host has failed")
+	if i.brokenHost != nil {
+		return fmt.Errorf("skipped, because %s has failed; to upgrade regardless, leave that host out", i.brokenHost.Name)
 	}
 	err := installPackage(ctx, h)
 	if err == nil && h.host.isGossiping {
 		_, err = h.host.session.runScript(ctx, checkAgentScript, nil)
 	}
-	i.hasUpgradeFailed = err != nil
+	if err != nil {
+		i.brokenHost = &h
+	}
 	return err
 }
 
@@ -177,7 +214,7 @@ func (p Plan) awaitMembers(ctx context.Context, h HostPlan) error {
 }
 
 func (p Plan) checkMembers(out []byte) error {
-	live := listLiveMembers(out)
+	live := listLiveMembers(parseMembers(out))
 	var missing, others []string
 	seesOthers := false
 	for _, h := range p.Hosts {

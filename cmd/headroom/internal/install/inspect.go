@@ -38,7 +38,10 @@ type Host struct {
 	clockSkew    time.Duration
 	firewall     string
 	isDpkgLocked bool
+	usesRPM      bool
+	usesTokens   bool
 	lacksToken   bool
+	packageState packageState
 	// unconfigured are other packages whose installation apt would finish, which may restart their services.
 	unconfigured []string
 
@@ -51,7 +54,15 @@ type Host struct {
 	notifyHash string
 	// isGossiping says that the agent runs as a member of a cluster.
 	isGossiping bool
+	members     []api.Member
 }
+
+// packageState is dpkg's word for how much of the package a host has.
+type packageState string
+
+func (s packageState) hasData() bool { return s != "" && s != "not-installed" }
+
+func (s packageState) hasProgram() bool { return s.hasData() && s != "config-files" }
 
 // hostSettings has the part of a configuration that the plan depends on. The rest may be that of a later release.
 type hostSettings struct {
@@ -101,6 +112,10 @@ func parseHost(out string, asked, answered time.Time) (Host, error) {
 		return h, fmt.Errorf("%s is not valid: run `headroom config check` there", config.DefaultPath)
 	}
 	h.name = cmp.Or(h.settings.Mesh.Name, values["name"])
+	h.usesRPM = values["rpm"] != ""
+	h.usesTokens = values["uses_tokens"] != ""
+	h.packageState = packageState(values["package_state"])
+	h.members = parseMembers(decodeValue("members"))
 	h.notifyHash = values["notify_hash"]
 	h.unconfigured = strings.Fields(values["unconfigured"])
 	for word := range strings.FieldsSeq(values["addresses"]) {
@@ -112,16 +127,20 @@ func parseHost(out string, asked, answered time.Time) (Host, error) {
 			h.addresses = append(h.addresses, address)
 		}
 	}
-	h.isGossiping = slices.Contains(listLiveMembers(decodeValue("members")), h.id)
+	h.isGossiping = slices.Contains(listLiveMembers(h.members), h.id)
 	return h, nil
 }
 
-// listLiveMembers reads the output of `headroom members --json`. A stopped or standalone agent has none.
-func listLiveMembers(out []byte) (ids []mesh.HostID) {
+// parseMembers reads the output of `headroom members --json`. A stopped or standalone agent has none.
+func parseMembers(out []byte) []api.Member {
 	var members []api.Member
 	if json.NewDecoder(bytes.NewReader(out)).Decode(&members) != nil {
 		return nil
 	}
+	return members
+}
+
+func listLiveMembers(members []api.Member) (ids []mesh.HostID) {
 	for _, m := range members {
 		if m.Addr != "" && m.HostState().CanAnswer() {
 			ids = append(ids, mesh.HostID(m.ID))

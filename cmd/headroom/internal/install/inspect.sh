@@ -4,11 +4,13 @@ echo "clock=$(date +%s)"
 echo "name=$(uname -n)"
 echo "id=$(cat /etc/machine-id)"
 echo "addresses=$(ip -o address show up scope global | awk '!/ temporary / { printf "%s ", $4 }')"
+if command -v dnf >/dev/null && ! [ -e /etc/debian_version ]; then echo rpm=yes; exit 0; fi
 [ -d /run/systemd/system ] && command -v apt-get >/dev/null || exit 0
 
 architecture=$(dpkg --print-architecture)
 echo "architecture=$architecture"
 state=$(dpkg-query -W -f '${db:Status-Status} ${Version}' headroom || true)
+echo "package_state=${state%% *}"
 case $state in installed\ * | triggers-*)
   echo "version=${state#* }"
   for package; do
@@ -21,7 +23,10 @@ if grep -q ":$(stat -c %i /var/lib/dpkg/lock-frontend) " /proc/locks; then echo 
 echo "config=$(base64 -w0 /etc/headroom/headroom.toml)"
 echo "ca=$(base64 -w0 /etc/headroom/ca.pem)"
 echo "notify_hash=$(sha256sum /etc/headroom/notify.url | cut -d ' ' -f 1)"
-if [ -d /etc/pve ] && command -v pveum >/dev/null && ! [ -s /etc/headroom/proxmox.token ]; then echo lacks_token=yes; fi
+if [ -d /etc/pve ] && command -v pveum >/dev/null; then
+  echo uses_tokens=yes
+  [ -s /etc/headroom/proxmox.token ] || echo lacks_token=yes
+fi
 
 if pve-firewall status | grep -q 'Status: enabled'; then echo firewall=pve-firewall
 elif ufw status | grep -q 'Status: active'; then echo firewall=ufw

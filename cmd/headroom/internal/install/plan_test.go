@@ -45,6 +45,7 @@ func TestPlanOfAHost(t *testing.T) {
 		"revoked":         {isMember: true, change: func(h *Host, c *Cluster) { c.trust.Revoke(h.id, time.Now()) }, want: "was revoked"},
 		"architecture":    {change: func(h *Host, _ *Cluster) { h.architecture = "arm64" }, want: "make deb ARCH=arm64"},
 		"no apt":          {change: func(h *Host, _ *Cluster) { h.architecture = "" }, want: "by hand"},
+		"RPM":             {change: func(h *Host, _ *Cluster) { h.usesRPM = true }, want: "make rpm"},
 		"clock":           {change: func(h *Host, _ *Cluster) { h.clockSkew = time.Hour }, want: "differ by 1h"},
 		"mode":            {change: func(h *Host, _ *Cluster) { h.settings.Agent.Mode = "auto" }, want: "would join in mode auto"},
 		"clone":           {change: func(h *Host, _ *Cluster) { h.id = newHost(t, 1).id }, want: "machine ID of hv1"},
@@ -175,7 +176,7 @@ func TestIsolatedHostIsNoSuccess(t *testing.T) {
 
 func TestFailedUpgradeSparesTheOtherHosts(t *testing.T) {
 	readCalls := mockPrograms(t, map[string]string{"apt-get": "true", "systemctl": "false", "mktemp": `mkdir "$MOCKS/d"; echo "$MOCKS/d"`})
-	h := HostPlan{Steps: []Step{StepUpgrade}, host: Host{session: connectMock(t), isGossiping: true}}
+	h := HostPlan{Name: "hv1", Steps: []Step{StepUpgrade}, host: Host{session: connectMock(t), isGossiping: true}}
 	checkError(t, Plan{Hosts: []HostPlan{h, h, h}}.Apply(t.Context(), io.Discard), "the agent has not started")
 	if n := strings.Count(readCalls(), "apt-get install"); n != 1 {
 		t.Errorf("%d hosts were upgraded", n)

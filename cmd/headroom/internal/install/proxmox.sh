@@ -1,20 +1,6 @@
 # Creates an API token for this node, and stores it in the file $1 for the group $2. Its secret never leaves the node.
 file=$1 group=$2
-user=headroom@pve role=HeadroomRead privileges=Sys.Audit,VM.Audit,Datastore.Audit
-node=$(uname -n)
-token=agent-${node%%.*}
-
-# pveum fails with 255, which would pass for a failure of ssh.
-pveum() { command pveum "$@" || exit 1; }
-
-# is_listed KEY VALUE ARGUMENT... looks for an entry in a list of pveum, which refuses to add what exists.
-is_listed() {
-  entry="\"$1\":\"$2\""
-  shift 2
-  list=$(pveum "$@" --output-format json) || exit 1
-  case $list in *"$entry"*) return 0 ;; esac
-  return 1
-}
+role=HeadroomRead privileges=Sys.Audit,VM.Audit,Datastore.Audit
 
 if is_listed roleid $role role list; then
   pveum role modify $role --append 1 --privs $privileges

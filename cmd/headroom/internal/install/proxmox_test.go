@@ -22,7 +22,9 @@ case "$*" in
 "role add HeadroomRead --privs Sys.Audit,VM.Audit,Datastore.Audit" | "user add headroom@pve") add $1 $3 ;;
 "role modify HeadroomRead --append 1 --privs Sys.Audit,VM.Audit,Datastore.Audit") need role ;;
 "acl modify / --users headroom@pve --roles HeadroomRead") need role; need user ;;
-"user token list headroom@pve --output-format json") need user; list token ;;
+"user token list headroom@pve --output-format json") need user; if [ -n "$LAST_NODE" ] && [ ! -e token ]; then echo []; else list token; fi ;;
+"acl list --output-format json") if [ -e user ]; then echo '[{"path":"/","roleid":"HeadroomRead","ugid":"headroom@pve"}]'; else echo []; fi ;;
+"user delete headroom@pve" | "role delete HeadroomRead") need $1; rm $1 ;;
 "user token remove headroom@pve agent-pve1") need token; rm token ;;
 "user token add headroom@pve agent-pve1 --privsep 0 --output-format json")
   need user; add token $5
@@ -37,7 +39,7 @@ func TestTokenIsCreatedAfterAFailureAtAnyCall(t *testing.T) {
 		t.Setenv("FAILING", strconv.Itoa(failing))
 		s := connectMock(t)
 		file := filepath.Join(t.TempDir(), "token")
-		script := withArguments(tokenScript, file, strconv.Itoa(os.Getgid()))
+		script := withArguments(pveumScript+tokenScript, file, strconv.Itoa(os.Getgid()))
 		_, err := s.runScript(t.Context(), script, nil)
 		checkError(t, err, "exit status 1\n    cfs-lock") // ssh is not to blame
 		for range 2 {                                     // the second run finds a token whose file was lost
