@@ -99,10 +99,16 @@ func (m *Machine) Health(ctx context.Context) (h api.Health, err error) {
 	return h, err
 }
 
+// VMs returns what the machine's agent says about its VMs.
+func (m *Machine) VMs(ctx context.Context) (all []api.VM, err error) {
+	err = m.ask(ctx, &all, "vms")
+	return all, err
+}
+
 // VM returns what the machine's agent says about a VM.
 func (m *Machine) VM(ctx context.Context, name string) (api.VM, error) {
-	var all []api.VM
-	if err := m.ask(ctx, &all, "vms"); err != nil {
+	all, err := m.VMs(ctx)
+	if err != nil {
 		return api.VM{}, err
 	}
 	for _, v := range all {

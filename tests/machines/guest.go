@@ -23,6 +23,8 @@ type Guest struct {
 	Interval  time.Duration // between two reports; default a second
 	// Preallocated lets a guest of KVM occupy all its memory from the start.
 	Preallocated bool
+	// HasSharedMemory backs a guest of KVM with a shared memfd, as virtiofs requires. It excludes Preallocated.
+	HasSharedMemory bool
 	// HasTwoDisks is as in [wire.Params]. The caller attaches the disks.
 	HasTwoDisks bool
 	// LoadAddress, in 192.168.122.0/24, makes the guest wait there for StartLoad instead of playing its script.

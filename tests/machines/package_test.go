@@ -24,12 +24,6 @@ func requireMachines(t *testing.T) {
 	recordOutcome(t)
 }
 
-// coalesceTimers lets the kernel wake the agent once for several timers. Wake-ups are so slow in an
-// emulated Domain-0 that an idle agent otherwise takes a third of its CPU, and all of it on a slow
-// machine. The benchmarks do without this.
-const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
-	printf '[Service]\nTimerSlackNSec=50ms\n' > /etc/systemd/system/headroom.service.d/timers.conf`
-
 // lightenCommands spares the short-lived commands most runs of Go's garbage collector, and its spinning threads.
 // The agent keeps the defaults.
 const lightenCommands = "sed -i '1i export GOGC=800 GOMAXPROCS=1' /root/.bashrc"
@@ -83,7 +77,7 @@ func startBareMachines(t *testing.T, releases ...machines.Release) *machines.Gro
 		}
 	})
 	for _, m := range g.Machines() {
-		commands := []string{machines.SkipAptHooks, coalesceTimers, lightenCommands}
+		commands := []string{machines.SkipAptHooks, machines.CoalesceTimers, lightenCommands}
 		if m.Release != machines.BookwormXen {
 			commands = append(commands, machines.AvoidFirstCPU)
 		}

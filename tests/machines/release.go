@@ -131,6 +131,9 @@ func (r Release) describeGuest(g Guest) string {
 	if g.Preallocated {
 		backing = "<memoryBacking><allocation mode='immediate'/></memoryBacking>"
 	}
+	if g.HasSharedMemory {
+		backing = "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking>"
+	}
 	return fmt.Sprintf(kvmGuest, g.Name, g.MemoryMiB, images, params, r.consolePath(g.Name), backing)
 }
 

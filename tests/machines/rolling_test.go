@@ -52,7 +52,7 @@ func TestRollingMaintenanceReboots(t *testing.T) {
 		}
 	})
 	for _, m := range g.Machines() {
-		run(t, m, coalesceTimers)
+		run(t, m, machines.CoalesceTimers)
 	}
 	if err := g.Install(t.Context(), released); err != nil {
 		t.Fatal(err)

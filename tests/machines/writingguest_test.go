@@ -54,7 +54,7 @@ func defineWritingGuest(t *testing.T, g *machines.Group) {
 	for _, m := range g.Machines() {
 		run(t, m, prepareStorage)
 		run(t, m, defineVolumePool)
-		run(t, m, coalesceTimers)
+		run(t, m, machines.CoalesceTimers)
 	}
 	home := g.Machine(1)
 	guest := machines.Guest{Name: "web", Demand: "constant:0", MemoryMiB: 80, HasTwoDisks: true, Interval: 5 * time.Second}

@@ -6,6 +6,8 @@
 //   - steal: the steal time that a guest counts, and the wait that headroom counts
 //   - migrations: a guest migrates back and forth between two hosts; on Xen also with virsh alone
 //   - faults (Xen): the same, with injected faults
+//   - memory (KVM): both hosts' memory through a migration with KSM, swap, a balloon or shared memory;
+//     it needs two idle cores, or its readings starve the copy
 //
 // Results are appended to a file, one JSON object per line, so that a long measurement can
 // be made in parts. The page and the last line, one JSON object, cover the whole file.
@@ -28,7 +30,7 @@ type options struct {
 	deb, out           string
 	release            machines.Release
 	migrations, faults int
-	fault              regexp.Regexp
+	fault, memoryCase  regexp.Regexp
 	report             bool
 }
 
@@ -53,12 +55,13 @@ func main() {
 	flag.IntVar(&o.migrations, "moves", 50, "number of migrations with headroom")
 	flag.IntVar(&o.faults, "faults", 40, "number of migrations on Xen in which something fails")
 	flag.TextVar(&o.fault, "fault", regexp.MustCompile(""), "let only what matches this regular expression fail")
+	flag.TextVar(&o.memoryCase, "case", regexp.MustCompile(""), "measure only the cases of the part memory that match this regular expression")
 	flag.StringVar((*string)(&o.release), "release", "",
 		"measure only hosts of this release: bookworm, trixie or bookworm-xen; by default the first two, and migrations on bookworm")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "machines", Title: "Whole machines", Summary: pageSummary, KeepsResults: true,
-		Parts: []string{"install", "sampler", "steal", "migrations", "faults"},
+		Parts: []string{"install", "sampler", "steal", "migrations", "faults", "memory"},
 		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
 			o.Run = run
 			if o.hasXen() {
@@ -97,9 +100,9 @@ func measure(ctx context.Context, o options) (figures, error) {
 }
 
 func measureParts(ctx context.Context, o options) (errs error) {
-	isForeign := o.hasXen() && o.IsChosen("install", "sampler") || !o.hasXen() && o.IsChosen("faults")
+	isForeign := o.hasXen() && o.IsChosen("install", "sampler", "memory") || !o.hasXen() && o.IsChosen("faults")
 	if isForeign && !o.IsWhole() {
-		return errors.New("install and sampler need KVM, and faults need Xen; change -only or -release")
+		return errors.New("install, sampler and memory need KVM, and faults need Xen; change -only or -release")
 	}
 	if o.hasXen() {
 		return measurePair(ctx, o)
@@ -109,6 +112,9 @@ func measureParts(ctx context.Context, o options) (errs error) {
 	}
 	if o.IsChosen("migrations") {
 		errs = errors.Join(errs, measurePair(ctx, o))
+	}
+	if o.IsChosen("memory") {
+		errs = errors.Join(errs, measureMemory(ctx, o))
 	}
 	return errs
 }

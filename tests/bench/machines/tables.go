@@ -15,7 +15,7 @@ type section struct {
 	columns                []column
 }
 
-// column shows a figure of the results.
+// column shows a figure of the results. Without combine, it shows the median at each step of a migration.
 type column struct {
 	title, figure, format string
 	combine               func(of []result, figure string) *float64
@@ -44,7 +44,18 @@ var sections = []section{
 		"No VM may run twice or be lost, and no lease may leak. A VM that dies with its host does not count as lost.",
 		slices.Concat(outcomeColumns, []column{{"leaked leases", "leaked", "%.0f", sumFigures},
 			{"longest time with recovery, s", "s", "%.0f", largestFigure}})},
+	{"memory-source", "Memory of the source", "`virsh` migrates a guest of 256 MiB, while the agents watch. " +
+		"The guest is paused and has 128 MiB of random data; with a balloon of 128 MiB, it runs Linux. " +
+		"With KSM and on the full host, an equal neighbour stays behind. The full host is a cgroup with 32 MiB to spare. " +
+		"Each cell has the MiB before the copy, the extreme during it, and the value 15 s afterwards. " +
+		"The extreme is the lowest value for the guest's swap, KSM, and the available and usable memory. The agents are read less often than the kernel.",
+		append(slices.Clone(memoryColumns), column{title: "KSM saves", figure: "merged"}, column{title: "neighbour's swap", figure: "neighbour_swap"})},
+	{"memory-destination", "Memory of the destination", "The same migrations. The destination has neither KSM nor swap.", memoryColumns},
 }
+
+var memoryColumns = []column{{title: "QEMU's RSS", figure: "rss"}, {title: "QEMU's swap", figure: "swap"}, {title: "host's available", figure: "available"},
+	{title: "headroom: RSS", figure: "agent_rss"}, {title: "headroom: allocated", figure: "agent_allocated"},
+	{title: "headroom: usable", figure: "agent_usable"}}
 
 var outcomeColumns = []column{{"migrations", "attempts", "%.0f", sumFigures}, {"completed", "moved", "%.0f", sumFigures},
 	{"double runs", "double", "%.0f", sumFigures}, {"lost VMs", "lost", "%.0f", sumFigures}}
@@ -74,10 +85,29 @@ func (s section) formatTable(all []result) string {
 func (s section) formatRow(name string, of []result) string {
 	row := "| " + name + " |"
 	for _, c := range s.columns {
-		if value := c.combine(of, c.figure); value != nil {
-			row += fmt.Sprintf(" "+c.format, *value)
-		}
-		row += " |"
+		row += c.formatCell(of) + " |"
 	}
 	return row + "\n"
+}
+
+func (c column) formatCell(of []result) string {
+	if c.combine == nil {
+		return " " + formatSteps(of, c.figure)
+	}
+
+	value := c.combine(of, c.figure)
+	if value == nil {
+		return ""
+	}
+	return fmt.Sprintf(" "+c.format, *value)
+}
+
+func formatSteps(of []result, figure string) string {
+	texts := []string{"-", "-", "-"}
+	for i, at := range []step{stepBefore, stepPeak, stepAfter} {
+		if value := medianFigure(of, figure+string(at)); value != nil {
+			texts[i] = fmt.Sprintf("%.0f", *value)
+		}
+	}
+	return strings.Join(texts, " / ")
 }
