@@ -172,10 +172,10 @@ func (r residentSampler) Sample(all []bpf.Sample) ([]bpf.Sample, error) {
 	return all, err
 }
 
-// Each host of 64 GiB has ten VMs of 8 GiB, which occupy less.
+// Each host of 64 GiB has ten VMs of 8 GiB, which occupy less. After a failure they count with their full size.
 func TestDryRunComesTrueWithOvercommit(t *testing.T) {
 	require.Time(t)
-	for occupiedMiB, want := range map[uint64]int{3277: 10, 4600: 6} {
+	for occupiedMiB, want := range map[uint64][]int{3277: {6, 10, 10}, 4600: {4, 6, 6}} {
 		Run(t, "auto", func(s *Site) {
 			s.Config.Planner.MemoryOvercommit = 2
 			for _, h := range s.addThreeHosts(10, 8) {
@@ -186,7 +186,7 @@ func TestDryRunComesTrueWithOvercommit(t *testing.T) {
 			h := s.Hosts[0]
 			loss, plan := h.AskLoss(), h.AskDryRun("")
 			left := h.Drain(api.DrainRequest{}).VMs
-			if got := []int{10 - len(loss.Homeless), countLeaving(&plan), 10 - left}; !slices.Equal(got, []int{want, want, want}) {
+			if got := []int{10 - len(loss.Homeless), countLeaving(&plan), 10 - left}; !slices.Equal(got, want) {
 				s.T.Errorf("with %d MiB each, capacity, the dry run and the drain place %v VMs, want %d", occupiedMiB, got, want)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/config"
 	"headroom/agent/history"
 	"headroom/internal/hostmodel"
 	"headroom/tests/require"
@@ -246,11 +247,25 @@ func (s *resourceSite) addOvercommitted(model hostmodel.Host, growthGiB, untilMi
 
 func TestSwappingHostNamesTheSettingThatBlocksRelief(t *testing.T) {
 	runResources(t, func(s *resourceSite) {
+		strict, err := config.Parse("headroom.toml", []byte("[planner]\nmemory_overcommit = 1\n"))
+		if err != nil {
+			s.T.Fatal(err)
+		}
+		strict.Agent, strict.Libvirt, strict.Planner = s.Config.Agent, s.Config.Libvirt, s.Config.Planner
+		s.Config = strict
+
 		s.addOvercommitted(hostmodel.Host{}, 16, 18)
 		s.expect(22*time.Minute, 22*time.Minute, 0)
 		if health := string(Ask[json.RawMessage](s.Hosts[0], "GET /health", nil)); !strings.Contains(health, "memory_overcommit") {
 			s.T.Errorf("health does not name memory_overcommit: %s", health)
 		}
+	})
+}
+
+func TestGrowingHostIsRelievedWithoutASetting(t *testing.T) {
+	runResources(t, func(s *resourceSite) {
+		s.addOvercommitted(hostmodel.Host{}, 16, 18)
+		s.expect(22*time.Minute, 0, 2)
 	})
 }
 
