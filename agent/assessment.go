@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -63,7 +64,7 @@ func assessCluster(ctx context.Context, r agentless.Request, recorded *recording
 		out.Report = s.buildReport(ctx, r.ReportPeriod)
 	}
 	doubts, err := s.recheckWithUnclearMemory(ctx, r.Scenario, &out.Capacity)
-	out.Findings.Unknowns = append(out.Findings.Unknowns, doubts...)
+	out.Findings.Unknowns = slices.Concat(out.Findings.Unknowns, doubts, s.doubtEstimatedPeaks(&out.Capacity))
 	return out, cmp.Or(ctx.Err(), err)
 }
 
@@ -214,6 +215,28 @@ func (s *assessment) recheckWithUnclearMemory(ctx context.Context, scenario api.
 	text := fmt.Sprintf("The memory may suffice for the failure of %s. Up to %.1f GiB of a host count as its own use, "+
 		"because this version's API does not tell them from the cache of ZFS or from the VMs' memory.", names.ListFew(undecided), unclearMiB/1024)
 	return []agentless.Unknown{{Subject: agentless.SubjectOwnMemory, Text: text, AffectsFailover: true}}, nil
+}
+
+// doubtEstimatedPeaks qualifies a verdict that needs the VMs to stay below their sizes, if their use is only estimated.
+func (s *assessment) doubtEstimatedPeaks(c *api.Capacity) []agentless.Unknown {
+	const packedShare = 0.9
+	var allocated, needed, usable, largest float64
+	for _, h := range c.Hosts {
+		if h.Memory != nil && h.Memory.NeededMiB != nil {
+			allocated += math.Floor(h.Memory.AllocatedMiB)
+			needed += *h.Memory.NeededMiB
+			usable += h.Memory.UsableMiB
+			largest = max(largest, h.Memory.UsableMiB)
+		}
+	}
+
+	isEstimated := slices.ContainsFunc(s.agents, func(a recordedAgent) bool { return a.recorded.HasEstimatedPeaks })
+	restsOnUse := c.HoldsAtMeasuredUse() || needed < allocated && allocated > packedShare*(usable-largest)
+	if !isEstimated || !restsOnUse {
+		return nil
+	}
+	text := "This version does not report what each VM occupies, so their need for memory is estimated from the peaks of their hosts. Agents measure it."
+	return []agentless.Unknown{{Subject: agentless.SubjectSizes, Text: text, AffectsFailover: true}}
 }
 
 func lacksCapacity(c *api.Capacity, l api.Loss) bool {

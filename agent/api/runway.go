@@ -65,7 +65,7 @@ type Runway struct {
 	TimedOut RunwayPart `json:"timed_out,omitempty"` // dates or extension
 }
 
-// GrowthMargin is how much growth still fits with N+1, for each resource alone. A share of 1 or more is a lower bound.
+// GrowthMargin is how much growth still fits with N+1 at measured use, for each resource alone. A share of 1 or more is a lower bound.
 type GrowthMargin struct {
 	CPU       float64 `json:"cpu"`    // as a share of the present demand
 	Memory    float64 `json:"memory"` // as a share of the present memory

@@ -22,6 +22,7 @@ func (m *Monitor) setRecordedDomains(recorded *recording.Host, domains []platfor
 		}
 		v := newUnmeasuredVM(dom)
 		v.ResidentMiB = cmp.Or(guest.ResidentMiB, math.NaN())
+		v.Memory = guest.Memory
 		v.Far, _ = far.readWeek(&v.VM, now) // a recording is in memory
 		v.holdDemand(float64(guest.Cores.Week.At(now)))
 		if dom.IsContainer() {

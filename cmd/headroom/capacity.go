@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -177,7 +178,21 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 		return
 	}
 
-	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE")
+	writeLosses(w, c, verbose)
+	writeMoreVMs(w, c)
+	writeStorage(w, c.Storage)
+	writeSection(w, "Notes", c.Explain())
+
+	if verbose || idleWatts > 0 || c.Surplus != nil && c.Surplus.HasTimedOut {
+		writeSection(w, "Spare hosts", c.ExplainSurplus(idleWatts))
+	}
+	if verbose && c.Runway != nil {
+		writeSection(w, "Runway", c.Runway.ExplainBasis())
+	}
+}
+
+func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
+	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE", "GUEST MEMORY USED", "NEEDED", "ALLOCATED")
 	var homeless []string
 	for i, l := range append(c.Hosts, c.Zones...) {
 		drains := ""
@@ -187,10 +202,19 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 			drains = yesNo(l.Drain.Empties)
 		}
 		fits := yesNo(l.Fits)
+		if l.FitsAtMeasuredUse {
+			fits = "at measured use"
+		}
 		if l.HasTimedOut {
 			fits = "unknown"
 		}
-		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), fits, display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()))
+		memory := historytext.DescribeMemory(l.Memory)
+		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), fits, display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()),
+			memory.Used, memory.Needed, memory.Allocated)
+
+		if l.FitsAtMeasuredUse && !verbose {
+			l.Drain, l.Homeless = nil, slices.DeleteFunc(slices.Clone(l.Homeless), func(vm api.HomelessVM) bool { return !vm.IsBound })
+		}
 		reasons := l.Explain(l.Name)
 		if !verbose && len(reasons) > shownReasons+1 {
 			reasons = append(reasons[:shownReasons], fmt.Sprintf("--verbose shows %d more lines about %s.", len(reasons)-shownReasons, l.Name))
@@ -200,6 +224,9 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 	if len(homeless) > 0 {
 		cli.WriteRow(w, "\n"+strings.Join(homeless, "\n"))
 	}
+}
+
+func writeMoreVMs(w io.Writer, c *api.Capacity) {
 	head := []string{"\nCLASS", "VCPUS", "MEMORY(MiB)", "MORE VMS WITH N+1"}
 	if len(c.Zones) > 0 {
 		head = append(head, "WITH ZONE FAILOVER")
@@ -213,14 +240,5 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 			row = append(row, itoa(*m.WithoutZone))
 		}
 		cli.WriteRow(w, row...)
-	}
-	writeStorage(w, c.Storage)
-	writeSection(w, "Notes", c.Explain())
-
-	if verbose || idleWatts > 0 || c.Surplus != nil && c.Surplus.HasTimedOut {
-		writeSection(w, "Spare hosts", c.ExplainSurplus(idleWatts))
-	}
-	if verbose && c.Runway != nil {
-		writeSection(w, "Runway", c.Runway.ExplainBasis())
 	}
 }

@@ -127,8 +127,9 @@ var onlyImports = map[string][]string{
 	"internal/rolling": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/finding", "headroom/internal/natural",
 		"headroom/internal/reboot", "headroom/mesh/bounded", "headroom/mesh/durable"},
 	"internal/approval": {"headroom/agent/api", "headroom/agent/names"},
-	"cmd/headroom/internal/text/historytext": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext",
+	"cmd/headroom/internal/text/historytext": {"headroom/agent/api", "headroom/agent/names", commandParts + "text/display", commandParts + "text/clustertext",
 		"headroom/internal/approval", "headroom/internal/agentless", "headroom/internal/storagetext"},
+	"cmd/headroom/internal/text/forecasttext": {"headroom/agent/api", commandParts + "text/display"},
 	"cmd/headroom/internal/top": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts +
 		"actions"},
 	"cmd/headroom/internal/text/clustertext": {"headroom/agent/api", commandParts + "text/display", commandParts + "actions"},

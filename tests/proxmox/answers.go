@@ -155,6 +155,7 @@ func describeGuest(g *guest) object {
 	out := object{"vmid": g.vmid, "name": g.name(), "status": "stopped", "cpus": g.cores, "maxmem": g.memoryMiB << 20, "uptime": 0, "cpu": 0, "mem": 0}
 	if g.process != nil {
 		out["status"], out["pid"] = "running", g.process.pid
+		out["uptime"] = int(g.uptime.Seconds())
 	}
 	for _, key := range []string{"lock", "tags", "template"} {
 		if value, ok := g.config[key]; ok {

@@ -51,6 +51,7 @@ type guest struct {
 	createdAt           time.Time
 	// hasPredecessor means that an equal guest ran on its node until then.
 	hasPredecessor bool
+	uptime         time.Duration
 	// reusesID means that the RRD has the rows of a deleted guest before createdAt.
 	reusesID bool
 	// It ran on formerNode until movedAt.

@@ -87,8 +87,10 @@ func drawStandaloneGuest(random *rand.Rand, index int) *guest {
 	g.meanCPU = 0.02 + 0.25*random.Float64()
 	g.peakCPU = min(1, 6*g.meanCPU)
 	g.usedMiB = g.memoryMiB * (25 + random.IntN(70)) / 100
+	g.uptime = 40 * 24 * time.Hour
 	if index%5 == 4 {
 		g.createdAt = time.Now().Add(-time.Duration(2+random.IntN(30*24)) * time.Hour)
+		g.uptime = time.Since(g.createdAt)
 	}
 	g.config = object{"memory": fmt.Sprint(g.memoryMiB), "cores": g.cores}
 	if g.isContainer {

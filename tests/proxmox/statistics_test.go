@@ -166,3 +166,35 @@ func TestAllRepliesTogetherHaveALimit(t *testing.T) {
 		}
 	}
 }
+
+// Four nodes have allocated 110 % of their memory, and use half of it. The CPU of the first is saturated.
+func TestOvercommittedClusterIsJudgedByItsUse(t *testing.T) {
+	for _, version := range []int{8, 9} {
+		synctest.Test(t, func(t *testing.T) {
+			c := Standalone{Nodes: 4, Guests: 28, Version: version}.buildCluster()
+			c.rrdAge, c.storageGrowth = 16*day, 0
+			for i, g := range c.listAll() {
+				g.node, g.createdAt, g.uptime = c.nodes[i%4], time.Time{}, month
+				g.memoryMiB, g.usedMiB, g.cores, g.meanCPU, g.dailySwing = 22<<10, 8<<10, 4, 0.05, 0
+				if g.node == "pve1" {
+					g.meanCPU = 0.55
+				}
+				for _, setting := range immobileSettings {
+					delete(g.config, setting[0])
+				}
+				c.hardware[g.node] = hardware{cores: 16, threads: 16, memoryMiB: 128 << 10}
+			}
+
+			r := assessWith(t, c, func(*http.Request) error { return nil })
+
+			runway, steps := r.Capacity.Runway, r.Report.Assessment.Plan.Steps
+			hasFailover := r.Capacity.Fits || r.Capacity.HoldsAtMeasuredUse()
+			if !hasFailover || runway.Extension != nil || runway.State != api.RunwayNoTrend || runway.Margin.Memory == 0 || len(steps) == 0 {
+				t.Errorf("version %d: %s %v; %d migrations", version, r.Capacity.Summary(), runway.Explain(), len(steps))
+			}
+			if strings.Contains(fmt.Sprint(r.Findings.Unknowns), "is estimated from the peaks") != (version == 8) {
+				t.Errorf("version %d: %v", version, r.Findings.Unknowns)
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ package recording
 import (
 	"math"
 
+	"headroom/agent/host"
 	"headroom/agent/internal/resource"
 )
 
@@ -14,8 +15,13 @@ type Cores float64
 
 // CPU is the processor of a host, and how busy it has been.
 type CPU struct {
-	Processor resource.Processor
+	processor resource.Processor
 	Busy      Tiers[Threads]
+}
+
+// NewCPU models the processor as an agent does.
+func NewCPU(hardware *host.CPU, busy Tiers[Threads]) CPU {
+	return CPU{resource.NewProcessor(hardware), busy}
 }
 
 // ToCores returns the work of some of the host's busy threads. The number of all may be unknown.
@@ -23,7 +29,7 @@ func (c CPU) ToCores(some, all Threads) Cores {
 	if !(all > some) {
 		all = some
 	}
-	return Cores(float64(some) * (1 - c.Processor.Slowdown(float64(all))))
+	return Cores(float64(some) * (1 - c.processor.Slowdown(float64(all))))
 }
 
 // ConvertThreads returns the work of a guest, as if it had always run on this host.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/host"
+	"headroom/agent/internal/resource"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/platform"
 	"headroom/internal/agentless"
@@ -35,8 +36,10 @@ type Host struct {
 	OwnCores Cores
 	// Up to UnclearMiB of the memory that counts as the host's own may be the guests', or a cache.
 	UnclearMiB float64
-	Guests     map[string]*Guest // by Domain.ID
-	Pools      []Pool
+	// HasEstimatedPeaks means that the memory peaks of its VMs are derived from its own.
+	HasEstimatedPeaks bool
+	Guests            map[string]*Guest // by Domain.ID
+	Pools             []Pool
 
 	demand           Tiers[Cores]
 	busy, guestsBusy Tiers[Threads]
@@ -46,6 +49,7 @@ type Host struct {
 // Guest has the statistics of a running guest.
 type Guest struct {
 	ResidentMiB float64
+	Memory      resource.MemoryEvidence
 	Busy        Tiers[Threads]
 	Cores       Tiers[Cores]
 	// UsedMiB includes the page cache of a VM.

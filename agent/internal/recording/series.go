@@ -50,6 +50,16 @@ func (s Series[Unit]) Average(until time.Time, period time.Duration) (mean float
 	return mean
 }
 
+// FindPeak returns the highest value of a period before a time; 0: none is known.
+func (s Series[Unit]) FindPeak(until time.Time, period time.Duration) (peak float64) {
+	for n := stepOf(until.Add(-period)); n <= stepOf(until); n++ {
+		if s.atStep(n) > peak {
+			peak = s.atStep(n)
+		}
+	}
+	return peak
+}
+
 // FindAge returns how long ago the first known step began; 0: there is none.
 func (s Series[Unit]) FindAge(now time.Time) time.Duration {
 	first := slices.IndexFunc(s.values, func(value float32) bool { return value >= 0 })

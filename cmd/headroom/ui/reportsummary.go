@@ -66,6 +66,8 @@ func drawFailures(losses []api.Loss) barChart {
 		switch {
 		case l.HasTimedOut:
 			continue
+		case l.FitsAtMeasuredUse:
+			bar.Percent, bar.Text = 100, "only at measured use"
 		case !l.Fits:
 			bar.Percent, bar.Text = 100, "not all VMs fit"
 		case l.Share == nil:

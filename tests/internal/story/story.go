@@ -1,4 +1,6 @@
-// Package story tells the migrations of a demo in sentences.
+// Package story tells the migrations of a demo in sentences, for `make play` and `make demo` alike. Begin at Teller.
+//
+// Of the agent it must import only agent/api.
 package story
 
 import (

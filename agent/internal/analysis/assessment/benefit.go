@@ -56,6 +56,8 @@ type Host struct {
 	MemoryMiB    float64 `json:"memory_mib"`
 	Overcommit   float64 `json:"overcommit"`
 	AllocatedMiB float64 `json:"allocated_mib"`
+	// UnneededMiB is the part of AllocatedMiB that the guests do not need.
+	UnneededMiB float64 `json:"unneeded_mib,omitempty"`
 	// These are as in api.HostBalance.
 	PeakCPUUse  *float64 `json:"peak_cpu_use,omitempty"`
 	MemoryUse   *float64 `json:"memory_use,omitempty"`
@@ -70,6 +72,11 @@ type Host struct {
 	// use from which they lose time, where that is known.
 	Resources Means                  `json:"resources,omitempty"`
 	Limits    map[api.Metric]float64 `json:"limits,omitempty"`
+}
+
+// findAllocatable returns up to how many MiB may be allocated.
+func (h *Host) findAllocatable() float64 {
+	return max(h.MemoryMiB*h.Overcommit, h.MemoryMiB+h.UnneededMiB)
 }
 
 // Displacement names two hosts: VMs ran on Actual that would have been on Home without headroom, or with its plan.

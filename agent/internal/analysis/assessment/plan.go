@@ -69,7 +69,7 @@ func sumAvoidableWait(g usage.Grid, hosts []Host, displaced map[Displacement]Dis
 func sumFreeCores(hosts []Host, step int, coresPerMiB float64) (cores float64) {
 	for i := range hosts {
 		if h := &hosts[i]; h.Seconds.At(step) > 0 {
-			freeMiB := h.MemoryMiB*h.Overcommit - h.AllocatedMiB
+			freeMiB := h.findAllocatable() - h.AllocatedMiB
 			cores += usage.OrZero(max(0, min(h.Cores-h.Load.Mean.At(step), freeMiB*coresPerMiB)))
 		}
 	}

@@ -27,7 +27,7 @@ func FindMemoryTrend(hosts []Host, dailyMiB api.Values, now time.Time) *api.Memo
 	largest := 0.0
 	for _, h := range hosts {
 		out.AllocatedMiB += h.AllocatedMiB
-		out.CapacityMiB += h.MemoryMiB * h.Overcommit
+		out.CapacityMiB += h.findAllocatable()
 		largest = max(largest, h.MemoryMiB*h.Overcommit)
 	}
 	out.FailoverMiB = out.CapacityMiB - largest

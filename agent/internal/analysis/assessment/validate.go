@@ -9,7 +9,7 @@ import (
 
 // Validate checks the capacity that another host has sent.
 func (h Host) Validate() error {
-	return checkAmounts(h.Cores, h.MemoryMiB, h.Overcommit, h.AllocatedMiB)
+	return checkAmounts(h.Cores, h.MemoryMiB, h.Overcommit, h.AllocatedMiB, h.UnneededMiB)
 }
 
 // Validate checks the demand that another host has sent.

@@ -159,6 +159,10 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 			h.AllocatedMiB += vm.AllocatedMiB()
 		}
 	}
+	for i := range v.Host.VMs {
+		h.UnneededMiB += float64(v.Host.VMs[i].Memory - v.Host.VMs[i].NeededMemory())
+	}
+
 	table, err := s.reader.ReadHost(r.Grid, append(assessment.ListResourceMetrics(), usage.MetricDemand, api.MetricCPU, api.MetricCPUWait)...)
 	if err != nil {
 		return h, err

@@ -159,7 +159,7 @@ func (q *capacityQuery) isMostlyYoung() bool {
 
 // listPeaks returns none for a single host, which has no N+1 at any load.
 func (q *capacityQuery) listPeaks() []api.StoredPeak {
-	left := q.cluster.SumAfterFailure()
+	left := q.cluster.AtMeasuredUse().SumAfterFailure()
 	if left.Cores == 0 {
 		return nil
 	}

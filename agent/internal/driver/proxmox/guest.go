@@ -37,6 +37,7 @@ type guest struct {
 	Memory     number `json:"maxmem"` // bytes
 	UsedMemory number `json:"mem"`
 	HostMemory number `json:"memhost"` // of a VM, since version 9
+	UptimeS    number `json:"uptime"`
 	Lock       string `json:"lock"`
 	Tags       word   `json:"tags"`
 	IsTemplate number `json:"template"`

@@ -13,7 +13,6 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/recording"
-	model "headroom/agent/internal/resource"
 	"headroom/agent/units"
 )
 
@@ -33,7 +32,7 @@ func (m *Manager) importHistory(ctx context.Context, a driver.Agent, node string
 		return nil
 	}
 
-	s, err := m.fetchGuestStatistics(ctx, node, g, wantedRows{means: isNew, peaks: isNew})
+	s, err := m.fetchGuestStatistics(ctx, node, g, isNew)
 	if err == nil && isNew {
 		err = m.importStatistics(ctx, a, node, g, s)
 	}
@@ -49,7 +48,7 @@ func (m *Manager) importStatistics(ctx context.Context, a driver.Agent, node str
 		status, _ = a.ReadStatus() // without it, a thread counts as a core
 	}
 	own, err := m.statistics.node.Get(ctx, nodeStatisticsAge, func(ctx context.Context) (nodeStatistics, error) {
-		return m.fetchNodeStatistics(ctx, node, model.NewProcessor(&status.CPU), time.Now())
+		return m.fetchNodeStatistics(ctx, node, &status.CPU, time.Now())
 	})
 	if err != nil {
 		return err

@@ -23,7 +23,6 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/recording"
-	model "headroom/agent/internal/resource"
 	"headroom/agent/internal/rules"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
@@ -151,7 +150,7 @@ func TestImportConvertsBusyThreadsToCores(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := nodeStatistics{at: time.Unix(47000, 0)}
-	node.cpu.Processor = model.NewProcessor(&host.CPU{Online: 16, Threads: 16, Physical: 8, Cores: 10})
+	node.cpu = recording.NewCPU(&host.CPU{Online: 16, Threads: 16, Physical: 8, Cores: 10}, recording.Tiers[recording.Threads]{})
 	node.cpu.Busy.Week = recording.NewSeries(node.at, recording.Threads(16))
 
 	points := guestStatistics{meanRows: meanRows{month: rows}}.listPoints(&node, &guest{})

@@ -5,20 +5,23 @@ import (
 	"math"
 	"net/url"
 	"slices"
+	"time"
 
 	"headroom/agent/internal/recording"
 	"headroom/agent/units"
 )
 
 func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Guest, error) {
-	now, isReport := n.reader.began, n.reader.request.ReportPeriod > 0
-	s, err := n.manager.fetchGuestStatistics(ctx, n.Name, g, wantedRows{means: true, peaks: isReport})
+	now := n.reader.began
+	s, err := n.manager.fetchGuestStatistics(ctx, n.Name, g, true)
 	if err != nil {
 		return nil, err
 	}
 
 	out := s.record(&n.past, g)
 	out.ResidentMiB = float64(g.findResidentBytes()) / units.MiB
+	out.Memory.BootedAt = now.Add(-time.Duration(g.UptimeS) * time.Second)
+	out.Memory.PeakMiB = s.findResidentPeak(now, g)
 	out.Received = newSeries(now, func(r row) float64 { return r.NetIn.orNaN() }, s.month)
 	out.Sent = newSeries(now, func(r row) float64 { return r.NetOut.orNaN() }, s.month)
 	n.historyLength = max(n.historyLength, out.Busy.Month.FindAge(now), out.Busy.Week.FindAge(now))
@@ -59,26 +62,6 @@ func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string
 		}
 	}
 	return discarded
-}
-
-// restoreMergedMemory adds the savings of KSM to the VMs of version 9, whose figures lack them. It is unknown whose
-// pages are merged, so each VM gets the same share of what it seems not to occupy.
-func (n *remoteNode) restoreMergedMemory() {
-	list, _ := n.manager.list.Last()
-	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return g.HostMemory == 0 || n.Guests[g.id] == nil })
-	if len(vms) == 0 {
-		return
-	}
-
-	var unoccupied number
-	for _, g := range vms {
-		unoccupied += g.Memory - g.findResidentBytes()
-	}
-	restored := min(n.status.KSM.Shared, unoccupied)
-	for _, g := range vms {
-		n.Guests[g.id].ResidentMiB += float64(restored/max(1, unoccupied)*(g.Memory-g.findResidentBytes())) / units.MiB
-	}
-	n.Present.Memory.MergedMiB = float64(restored) / units.MiB
 }
 
 // recordPools reads a shared storage on each node, because each keeps its own statistics, and a new node's are short.

@@ -12,7 +12,6 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/internal/cluster/cephstate"
 	"headroom/agent/internal/recording"
-	model "headroom/agent/internal/resource"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
@@ -161,7 +160,7 @@ func (n *remoteNode) readStatistics(ctx context.Context) (err error) {
 	cpu := &n.Present.CPU
 	*cpu = host.CPU{Online: threads, Threads: threads, Physical: min(threads, max(threads/2, int(n.status.CPU.Cores)))}
 	cpu.Cores = cpu.CountCores()
-	n.past, err = m.fetchNodeStatistics(ctx, n.Name, model.NewProcessor(cpu), r.began)
+	n.past, err = m.fetchNodeStatistics(ctx, n.Name, cpu, r.began)
 	if err != nil {
 		return err
 	}
@@ -195,6 +194,7 @@ func (n *remoteNode) recordHost(ctx context.Context) error {
 	n.restoreMergedMemory()
 	n.OwnCores = n.estimateOwnCores(rows)
 	n.UnclearMiB = n.estimateUnclearMemory()
+	n.estimateResidentPeaks()
 	n.SetHistory(n.reader.began, n.past.cpu)
 	return nil
 }

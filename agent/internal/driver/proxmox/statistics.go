@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"time"
 
+	"headroom/agent/host"
 	"headroom/agent/internal/recording"
-	model "headroom/agent/internal/resource"
 	"headroom/agent/units"
 )
 
@@ -120,9 +120,9 @@ type nodeStatistics struct {
 
 func formatNodePath(name string) string { return "/nodes/" + url.PathEscape(name) }
 
-func (m *Manager) fetchNodeStatistics(ctx context.Context, name string, processor model.Processor, now time.Time) (nodeStatistics, error) {
+func (m *Manager) fetchNodeStatistics(ctx context.Context, name string, hardware *host.CPU, now time.Time) (nodeStatistics, error) {
 	means, err := m.fetchMeans(ctx, formatNodePath(name), 0)
-	cpu := recording.CPU{Processor: processor, Busy: means.listBusy(now)}
+	cpu := recording.NewCPU(hardware, means.listBusy(now))
 	return nodeStatistics{at: now, cpu: cpu, usedMiB: newSeries(now, row.findNodeMiB, means.month)}, err
 }
 
@@ -133,13 +133,10 @@ type guestStatistics struct {
 	peaks []row
 }
 
-// wantedRows selects the parts of guestStatistics. A container's peaks are always read, because they are its size.
-type wantedRows struct{ means, peaks bool }
-
-func (m *Manager) fetchGuestStatistics(ctx context.Context, node string, g *guest, wanted wantedRows) (s guestStatistics, _ error) {
+func (m *Manager) fetchGuestStatistics(ctx context.Context, node string, g *guest, withMeans bool) (s guestStatistics, _ error) {
 	path := guestPath(node, g.reference())
 	created, err := m.findCreation(ctx, g)
-	if err == nil && wanted.means {
+	if err == nil && withMeans {
 		s.meanRows, err = m.fetchMeans(ctx, path, created)
 	}
 
@@ -147,7 +144,7 @@ func (m *Manager) fetchGuestStatistics(ctx context.Context, node string, g *gues
 	case err != nil:
 	case g.isContainer:
 		s.peaks, err = m.fetchRows(ctx, path, "cf=MAX&timeframe=week", created)
-	case wanted.peaks:
+	default:
 		s.peaks, err = m.fetchRows(ctx, path, "cf=MAX&timeframe=month", created)
 	}
 	return s, err

@@ -82,7 +82,7 @@ func ListAgentlessLimits(f *agentless.Findings) []string {
 		}
 	}
 	return append(limits,
-		"A VM counts with all its memory, and a container with its peak of the last week. Shut-off guests do not count.",
+		"Guests count by their memory peaks of the last week, but a restarted VM with its full size. Shut-off guests do not count.",
 		"Only agents can measure: the time that guests lose to contention, CPU peaks shorter than 30 minutes, the speed of each host's cores, "+
 			"the limits of disks and uplinks, and the duration of migrations.")
 }
@@ -187,6 +187,8 @@ func tabulateAssessedHosts(r *agentless.Result) Table {
 			verdict = "the quorum is lost"
 		case loss.Fits:
 			verdict = "all guests fit elsewhere"
+		case loss.FitsAtMeasuredUse:
+			verdict = "they fit only at measured use"
 		case len(loss.Homeless) > 0:
 			verdict = "no place for " + display.Count(len(loss.Homeless), "guest")
 		}
@@ -205,7 +207,8 @@ func tabulateHomeless(r *agentless.Result) Table {
 	for _, loss := range r.Capacity.Hosts {
 		for _, vm := range loss.Homeless {
 			isSame := func(g agentless.ImmobileGuest) bool { return g.Name == vm.Name && g.Host == loss.Name }
-			if !vm.IsBound || !slices.ContainsFunc(r.Findings.Immobile, isSame) {
+			isExplained := vm.IsBound && slices.ContainsFunc(r.Findings.Immobile, isSame) || !vm.IsBound && loss.FitsAtMeasuredUse
+			if !isExplained {
 				t.addRow("", vm.Name, loss.Name, vm.Reason)
 			}
 		}

@@ -137,7 +137,9 @@ func (o *Overview) addFailoverStep(c *api.Capacity) {
 	case slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return l.HasTimedOut }):
 		o.addStep(urgentFailover, "Find the slow host or storage, and check again.")
 	}
-	if lacksCapacity && !hasRemedy && len(c.Silent) == 0 {
+	if c.HoldsAtMeasuredUse() {
+		o.addStep(urgentFailover, "Check which guests fill their memory when they boot. Shrink them, or restart them last after a failure.")
+	} else if lacksCapacity && !hasRemedy && len(c.Silent) == 0 {
 		o.addStep(urgentFailover, "Shrink or stop VMs, or add a host. The flag --add-hosts of `headroom capacity` shows how many restore N+1.")
 	}
 	if len(bound) > 0 && len(c.Silent) == 0 {

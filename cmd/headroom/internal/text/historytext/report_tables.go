@@ -8,12 +8,24 @@ import (
 	"headroom/cmd/headroom/internal/text/display"
 )
 
-var loadHead = []string{"Memory used", "Allocated", "Peak CPU use", "Demand"}
+var loadHead = []string{"Memory used", "Needed", "Allocated", "Peak CPU use", "Demand"}
 
 // explainLoad takes where the reader can check the measured figures, and the length of a step.
 func explainLoad(source, step string) string {
 	return "Memory used and CPU use (busiest " + step + ") are measured, as in " + source + ". " +
-		"Demand is calculated: it counts a core's second thread as a quarter of a core."
+		"The guests' needed memory is calculated, and so is demand, which counts a core's second thread as a quarter of a core."
+}
+
+// MemoryCells are the guests' shares of the memory that their host has for them.
+type MemoryCells struct{ Used, Needed, Allocated string }
+
+// DescribeMemory takes nil for a zone, or from an agent of an earlier release.
+func DescribeMemory(u *api.MemoryUse) MemoryCells {
+	if u == nil || u.UsableMiB <= 0 {
+		return MemoryCells{display.Absent, display.Absent, display.Absent}
+	}
+	formatShare := func(mib float64) string { return display.Percent(mib / u.UsableMiB) }
+	return MemoryCells{display.IfKnown(u.UsedMiB, formatShare), display.IfKnown(u.NeededMiB, formatShare), formatShare(u.AllocatedMiB)}
 }
 
 // listLoadCells returns the cells below loadHead.
@@ -23,8 +35,13 @@ func listLoadCells(host string, a *api.Assessment, c *api.Capacity) []string {
 		return slices.Repeat([]string{display.Absent}, len(loadHead))
 	}
 
-	b := &a.Balance[i]
-	return []string{display.IfKnown(b.MemoryUse, display.Percent), describeChange(b.MemoryBefore, &b.Memory),
+	b, needed := &a.Balance[i], display.Absent
+	for _, h := range c.Hosts {
+		if h.Name == host {
+			needed = DescribeMemory(h.Memory).Needed
+		}
+	}
+	return []string{display.IfKnown(b.MemoryUse, display.Percent), needed, describeChange(b.MemoryBefore, &b.Memory),
 		display.IfKnown(b.PeakCPUUse, display.Percent), describeChange(b.PeakCPUBefore, b.PeakCPU)}
 }
 

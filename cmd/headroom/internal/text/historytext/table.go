@@ -1,7 +1,7 @@
 // Package historytext puts the history of the cluster into sentences and tables, for the commands and the web UI alike:
 // timelines, consumers, diagnoses, the report and its plan. Begin at NewReport and DescribeDiagnosis.
 //
-// Of the agent it must import only agent/api.
+// Of the agent it must import only agent/api and agent/names.
 package historytext
 
 import (

@@ -1,0 +1,67 @@
+package proxmox
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"headroom/agent/internal/recording"
+	"headroom/agent/units"
+)
+
+// This file finds what the VMs of an assessment occupy, now and at their peak of the last week.
+
+const memoryWeek = 7 * units.Day
+
+// findResidentPeak returns the whole size of a VM without statistics.
+func (s guestStatistics) findResidentPeak(now time.Time, g *guest) float64 {
+	occupied := newSeries(now, func(r row) float64 { return cmp.Or(r.Memory, r.Used).orNaN() / units.MiB }, s.peaks)
+	peak := cmp.Or(occupied.FindPeak(now, memoryWeek), float64(g.Memory)/units.MiB)
+	return max(peak, float64(g.findResidentBytes())/units.MiB)
+}
+
+// listVMs returns those of version 9, which has "memhost", or the others.
+func (n *remoteNode) listVMs(hasHostMemory bool) []guest {
+	list, _ := n.manager.list.Last()
+	return slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return (g.HostMemory > 0) != hasHostMemory || n.Guests[g.id] == nil })
+}
+
+// shareOut gives each VM the same share of what it seems not to occupy, and returns how much they have taken.
+func (n *remoteNode) shareOut(mib float64, vms []guest, give func(vm *recording.Guest, mib float64)) float64 {
+	findUnoccupied := func(g *guest) float64 { return float64(g.Memory-g.findResidentBytes()) / units.MiB }
+	unoccupied := 0.0
+	for _, g := range vms {
+		unoccupied += findUnoccupied(&g)
+	}
+
+	taken := min(mib, unoccupied)
+	for _, g := range vms {
+		give(n.Guests[g.id], taken*findUnoccupied(&g)/max(1, unoccupied))
+	}
+	return taken
+}
+
+// restoreMergedMemory adds the savings of KSM to the VMs of version 9, whose figures lack them. It is unknown whose
+// pages are merged.
+func (n *remoteNode) restoreMergedMemory() {
+	vms, memory := n.listVMs(true), &n.Present.Memory
+	if len(vms) == 0 {
+		return
+	}
+
+	memory.MergedMiB = n.shareOut(memory.MergedMiB, vms, func(vm *recording.Guest, mib float64) {
+		vm.ResidentMiB += mib
+		vm.Memory.PeakMiB = max(vm.Memory.PeakMiB+mib, vm.PeakMiB.FindPeak(n.reader.began, memoryWeek))
+	})
+}
+
+// estimateResidentPeaks gives the VMs of version 8, whose figures are too low, the rest of their node's peak.
+func (n *remoteNode) estimateResidentPeaks() {
+	vms := n.listVMs(false)
+	n.HasEstimatedPeaks = len(vms) > 0
+
+	fallen := max(0, n.past.usedMiB.FindPeak(n.reader.began, memoryWeek)-float64(n.status.Memory.Used)/units.MiB)
+	n.shareOut(n.UnclearMiB+fallen, vms, func(vm *recording.Guest, mib float64) {
+		vm.Memory.PeakMiB = max(vm.Memory.PeakMiB, vm.ResidentMiB+mib)
+	})
+}
