@@ -14,7 +14,7 @@ var groupImports = map[string][]string{
 	"storagespace":  {"cluster"},
 	"sharedstorage": {"resource"},
 	"counters":      {},
-	"recording":     {},
+	"recording":     {"resource"},
 	"safety":        {},
 	"rules":         {},
 	"driver":        {"safety", "rules", "cluster", "sharedstorage", "recording", "counters"},
