@@ -11,7 +11,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 # Packages are built with -trimpath. With the same flag here, everything is compiled only once.
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
-.PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers bench-footprint bench-runway
 
 all: build
@@ -118,6 +118,9 @@ generate: ## compile the eBPF programs; needs clang 14
 
 openapi: ## generate agent/api/openapi.yaml from the routes and types
 	$(GO) test ./agent/api -run TestOpenAPIIsCurrent -update
+
+examples: ## run the examples of the manual on simulated hosts, and rewrite their output
+	TZ=UTC $(GO) test -count 1 ./cmd/headroom -run TestExamplesOfTheManual -update
 
 verify-generate: generate ## check that the committed eBPF objects match their sources
 	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }

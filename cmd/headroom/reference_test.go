@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var updateReference = flag.Bool("update", false, "rewrite docs/reference/commands.md")
+var updateReference = flag.Bool("update", false, "rewrite docs/reference/commands.md, and the examples of the manual")
 
 const commandsPage = "../../docs/reference/commands.md"
 

@@ -24,13 +24,20 @@ import (
 
 // remoteAccess is the place of an operator on another machine, from where commands reach every host.
 type remoteAccess struct {
-	dialer *mesh.OperatorDialer
+	dialer hostDialer
 	// clusterID tells the files of several clusters apart.
 	clusterID string
 	// anyHost asks whichever host answers.
 	anyHost *api.Client
 	// host is the name of the host that the command is about; empty: none is chosen, and any host answers.
 	host string
+}
+
+// hostDialer is a mesh.OperatorDialer.
+type hostDialer interface {
+	Hosts(context.Context) ([]mesh.MemberAddress, error)
+	Dial(ctx context.Context, host string) (net.Conn, error)
+	WasRevoked(mesh.HostID) bool
 }
 
 // scope says what a command is about, and so which host an operator on another machine asks.
@@ -166,6 +173,10 @@ func newOnlyLocalError(cmd *cobra.Command) error {
 
 // connectAsOperator reads the operator's credentials, if the command is to use them. It does not connect yet.
 func (e *env) connectAsOperator(cmd *cobra.Command) error {
+	if e.remoteAccess != nil {
+		return nil
+	}
+
 	path, err := e.chooseCredentials(cmd.Flags().Changed("socket"))
 	if err != nil || path == "" {
 		return err
