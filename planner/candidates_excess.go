@@ -89,10 +89,10 @@ func (s *source) raisesExcess(c *candidate, there *HostUse) bool {
 	return s.h.HasNoCeiling && there.findAddedExcess(c.use.Memory) > s.excess
 }
 
-// addOvercommit sets the scope of a migration that no drain has caused.
+// addOvercommit sets the scope of a migration that no drain has caused. A host with a ratio of 1 creates no excess elsewhere.
 func (s *source) addOvercommit(n *Need) {
 	n.Overcommit = OvercommitIfExisting
-	if s.excess > 0 || s.h.MemoryOvercommit > 1 && s.use.Allocated > s.h.Capacity.Memory {
+	if s.h.HasNoCeiling && s.excess > 0 || s.h.MemoryOvercommit > 1 && s.use.Allocated > s.h.Capacity.Memory {
 		n.Overcommit = OvercommitAnywhere
 	}
 	n.RelievesMemory = s.total.Total > float64(s.p.Price()) && s.total.MainResource() == risk.Memory

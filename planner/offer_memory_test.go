@@ -45,3 +45,18 @@ func TestOvercommitCountsWhatKSMSaves(t *testing.T) {
 		}
 	}
 }
+
+// Only a has kept the line memory_overcommit = 1, and b is full by allocation.
+func TestHostThatForbidsOvercommitDoesNotShiftItsExcess(t *testing.T) {
+	w := site("a", "b")
+	w.fill("a", 9, 8)
+	w.fill("b", 6, 10)
+	w.hosts["b"].HasNoCeiling = true
+	for i := range w.hosts["b"].VMs {
+		w.hosts["b"].VMs[i].MemoryNeed = 2048
+	}
+
+	if d := w.round("a"); d.To != "" {
+		t.Error(explain(d))
+	}
+}
