@@ -59,6 +59,18 @@ func (m *Monitor) updateMemoryPeak(now time.Time, v *trackedVM) {
 	}
 }
 
+// noteMemorySize raises the peak of a guest that had filled its memory and now gets more, by hotplug or from its
+// balloon. Its earlier use only shows the old limit.
+func (v *trackedVM) noteMemorySize(now time.Time, sizeMiB float64) {
+	const filledShare = 0.9
+
+	formerMiB := v.Domain.MemoryMiB
+	wasConfined := formerMiB > 0 && v.Memory.PeakMiB >= filledShare*formerMiB
+	if wasConfined && sizeMiB > formerMiB && !v.Domain.Incoming {
+		v.Memory.PeakMiB = max(v.Memory.PeakMiB, v.memory.peak.observe(now, sizeMiB))
+	}
+}
+
 func (m *Monitor) readProcessMemory(dom *platform.Domain) (swappedMiB, highestMiB float64) {
 	if reader, ok := m.opts.Sampler.(swapReader); ok {
 		return reader.ReadSwappedMiB(dom.ID), 0

@@ -74,7 +74,7 @@ func (m *Monitor) newVM(dom platform.Domain) (*trackedVM, error) {
 		}
 	}
 	for _, received := range m.waiting {
-		if received.VM == dom.ID {
+		if received.VM == dom.ID && now.Sub(received.At) <= maxModelAge { // an older one is from a failed migration
 			m.useModel(v, received, now)
 			v.noteArrival(received)
 			v.bootsUntil, v.startedAt = time.Time{}, time.Time{}
