@@ -1,0 +1,40 @@
+package sites
+
+import (
+	"testing"
+	"time"
+
+	"headroom/internal/rolling"
+)
+
+func TestMaintainCompletesOnAnOvercommittedSite(t *testing.T) {
+	set := guestSet{count: 4, size: 16, peak: 5}
+	runGuestSets(t, "advise", 0, []guestSet{{count: 1, size: 16, peak: 5}, set, set}, func(p *memoryPlay) {
+		before := p.DescribeLayout()
+		rig := p.NewRollingRig()
+		operator := rig.NewOperator()
+
+		operator.expectRun("With --overcommit, 1 more", 0, func(*rolling.Conductor) {})
+		operator.expectRun("<nil>", 3, func(c *rolling.Conductor) { c.Drain.Overcommit = true })
+
+		if len(rig.Unsafe) > 0 || p.DescribeLayout() != before || len(p.ListMigrations()) != 2*9 {
+			t.Errorf("unsafe: %v; after %d migrations: %s", rig.Unsafe, len(p.ListMigrations()), p.DescribeLayout())
+		}
+	})
+}
+
+func TestPlanRelievesAnOvercommittedSite(t *testing.T) {
+	runGuestSets(t, "advise", 0, halfEmpty(9, 9, 9), func(p *memoryPlay) {
+		p.Pass(8 * time.Minute)
+
+		plan := p.Hosts[1].AskPlan()
+		results := p.Hosts[1].ApproveSteps(plan.ListMoves())
+		p.Pass(time.Minute)
+		relieved := p.sumLostCPU()
+		p.Pass(2 * time.Minute)
+
+		if relieved == 0 || p.sumLostCPU() > relieved+1 {
+			t.Errorf("%.0f core-seconds were lost, and now %.0f: %+v", relieved, p.sumLostCPU(), results)
+		}
+	})
+}
