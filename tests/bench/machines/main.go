@@ -48,6 +48,9 @@ type result struct {
 const pageSummary = "The Debian package on whole machines with Debian's own kernel and systemd, and with KVM or Xen. " +
 	"Their processors are emulated, so times are many times longer than on real ones. Ratios and counts remain valid."
 
+// memoryCommand runs the part that has a page of its own. A whole run leaves it out.
+const memoryCommand = "make bench-machines ARGS='-only memory -out bin/memory.jsonl -doc tests/bench/results/memory-signals.md'"
+
 func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
@@ -66,6 +69,9 @@ func main() {
 			o.Run = run
 			if o.hasXen() {
 				run.Page = report.NewPage("Xen", pageSummary, "make bench-xen")
+			}
+			if o.IsChosen("memory") && !o.IsWhole() {
+				run.Page = report.NewPage("Memory through a migration", pageSummary, memoryCommand)
 			}
 			return measure(ctx, o)
 		},
@@ -113,7 +119,7 @@ func measureParts(ctx context.Context, o options) (errs error) {
 	if o.IsChosen("migrations") {
 		errs = errors.Join(errs, measurePair(ctx, o))
 	}
-	if o.IsChosen("memory") {
+	if o.IsChosen("memory") && !o.IsWhole() {
 		errs = errors.Join(errs, measureMemory(ctx, o))
 	}
 	return errs

@@ -129,8 +129,8 @@ func watchMemory(ctx context.Context, migrate func() error, records ...*memoryRe
 
 	var readers errgroup.Group
 	for _, r := range records {
-		readers.Go(func() error { return repeat(r.readKernel, 500*time.Millisecond) })
-		readers.Go(func() error { return repeat(r.readAgent, 10*time.Second) })
+		readers.Go(func() error { return repeat(r.readKernel, 2*time.Second) })
+		readers.Go(func() error { return repeat(r.readAgent, 30*time.Second) })
 	}
 
 	err := migrate()
