@@ -19,8 +19,9 @@ import (
 type dialect struct {
 	transport Transport
 	states    safety.StateTable
-	// directory is the name of its directories below /etc/libvirt and /run/libvirt.
-	directory string
+	// savesStatus means that libvirt rewrites a VM's status file when it changes. For Xen, a job and
+	// `virsh setmem --live` cause neither that nor an event.
+	savesStatus bool
 	// flags are those of every migration.
 	flags libvirt.DomainMigrateFlags
 	// tunable means that the speed, the blackout and the number of connections of a copy can
@@ -77,15 +78,15 @@ type Facts interface {
 var qemuDialect = dialect{
 	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/virtqemud-sock", "/run/libvirt/libvirt-sock"},
 		StateFolder: "/var/lib/libvirt/qemu"},
-	flags:      libvirt.MIGRATE_ABORT_ON_ERROR,
-	directory:  "qemu",
-	states:     safety.QEMUStates,
-	tunable:    true,
-	processes:  true,
-	complete:   true,
-	sendsSaved: true,
-	adjust:     adjustQEMU,
-	resume:     (*libvirt.Domain).Resume,
+	flags:       libvirt.MIGRATE_ABORT_ON_ERROR,
+	savesStatus: true,
+	states:      safety.QEMUStates,
+	tunable:     true,
+	processes:   true,
+	complete:    true,
+	sendsSaved:  true,
+	adjust:      adjustQEMU,
+	resume:      (*libvirt.Domain).Resume,
 }
 
 // xenDialect is libvirt's driver for Xen's library libxl. It refuses the flags of a migration that
@@ -93,7 +94,6 @@ var qemuDialect = dialect{
 var xenDialect = dialect{
 	transport:  Transport{Scheme: "xen", Tunnelled: true, Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtxend-sock"}},
 	hostDomain: "00000000-0000-0000-0000-000000000000", // Domain-0, on every host
-	directory:  "libxl",
 	states:     safety.XenStates,
 	adjust:     adjustXen,
 	resume:     resumeXen,

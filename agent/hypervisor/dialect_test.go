@@ -136,3 +136,15 @@ func TestLocalURI(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyQEMUDescriptionsAreReused(t *testing.T) {
+	for uri, want := range map[string]bool{"qemu:///system": true, "xen:///system": false} {
+		d := &Libvirt{dialect: dialectOf(uri)}
+		files := d.listWatchedFiles(&Domain{Name: "web", State: Running, PID: 7})
+
+		isReused := len(files) > 0
+		if isReused != want {
+			t.Errorf("%s: a running VM is watched through %v", uri, files)
+		}
+	}
+}

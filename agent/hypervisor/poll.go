@@ -114,11 +114,10 @@ func (d *Libvirt) readStamps(ctx context.Context, known map[string]*changes.Desc
 	return all
 }
 
-// listWatchedFiles returns nothing for a VM whose state can change without a trace. For example, Xen shows one that
-// is coming in as shut off.
+// listWatchedFiles returns nothing for a VM whose state can change without a trace.
 func (d *Libvirt) listWatchedFiles(dom *Domain) (files []changes.File) {
 	lacksProcess := d.dialect.processes && dom.State.Live() && dom.PID == 0
-	if lacksProcess || !d.dialect.complete && dom.State != Running {
+	if lacksProcess || !d.dialect.savesStatus {
 		return nil
 	}
 
@@ -156,5 +155,5 @@ func (d *Libvirt) findStateFile(dom *Domain) string {
 // findLibvirtFile returns a path such as /etc/libvirt/qemu/NAME, below the same root as Options.RunDir.
 func (d *Libvirt) findLibvirtFile(top, name string) string {
 	root := strings.TrimSuffix(d.o.RunDir, defaultRunDir)
-	return root + top + "/libvirt/" + d.dialect.directory + "/" + name
+	return root + top + "/libvirt/qemu/" + name
 }
