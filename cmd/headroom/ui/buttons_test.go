@@ -66,7 +66,7 @@ func (a *recordingAgent) Answer(decision string, approve bool) (api.AnswerReply,
 }
 
 func (a *recordingAgent) Migrate(_ context.Context, vm string, r api.MigrateRequest) (api.MigrateReply, error) {
-	a.actions <- "migrate " + vm + " to " + r.To
+	a.actions <- "migrate " + vm + " to " + r.To + map[bool]string{true: "overcommit"}[r.Overcommit]
 	return api.MigrateReply{To: "hv2"}, nil
 }
 
@@ -88,14 +88,15 @@ func TestButtons(t *testing.T) {
 	browser := startBrowser(t)
 	contention := &api.Contention{At: time.Now().Add(time.Hour), Probability: 0.9}
 	for _, c := range []struct {
-		name, page, button, reason, want string
-		change                           func(a *recordingAgent)
+		name, page, button, reason, flag, want string
+		change                                 func(a *recordingAgent)
 	}{
 		{name: "pause", page: "/", button: `a[href="/do/pause"]`, reason: "switch", want: "pause switch"},
 		{name: "resume", page: "/", button: `a[href="/do/resume"]`, want: "resume", change: func(a *recordingAgent) { a.paused = true }},
 		{name: "drain", page: "/hosts/hv1", button: `a[href="/do/drain"]`, reason: "disks", want: "drain disks"},
 		{name: "undrain", page: "/hosts/hv1", button: `a[href="/do/undrain"]`, want: "undrain", change: func(a *recordingAgent) { a.own.Draining = true }},
 		{name: "migrate", page: "/hosts/hv1/vms/web1", button: `a[href^="/do/migrate"]`, want: "migrate web1 to "},
+		{name: "overcommit", page: "/hosts/hv1/vms/web1", button: `a[href^="/do/migrate"]`, flag: "overcommit", want: "migrate web1 to overcommit"},
 		{name: "approve", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17",
 			change: func(a *recordingAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
 		{name: "reject", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17",
@@ -118,6 +119,9 @@ func TestButtons(t *testing.T) {
 			base, link := serveClient(t, serveAgent(t, agent), false)
 			steps := []chromedp.Action[chromedp.Void]{chromedp.Navigate(link), chromedp.WaitVisible("nav.spans"), chromedp.Navigate(base + c.page),
 				chromedp.Click(c.button), chromedp.WaitVisible("form.ask")}
+			if c.flag != "" {
+				steps = append(steps, chromedp.Click(`input[value="`+c.flag+`"]`))
+			}
 			if c.reason != "" {
 				steps = append(steps, chromedp.SendKeys(`input[name="reason"]`, c.reason))
 			}

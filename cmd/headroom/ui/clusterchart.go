@@ -32,7 +32,7 @@ type chartRow struct {
 	curves
 	Y      float64 // top of the row
 	Use    string  // "2.1 of 4 cores"
-	Memory string  // "88 % allocated, 40 % used"; empty: not known
+	Memory string  // "88 % of 256 GiB"; empty: not known
 	Slots  []api.Slot
 	Clip   string // the ID of what cuts off everything below the capacity line
 }
@@ -83,7 +83,7 @@ func newClusterChart(l layout, hosts []display.Host, s span, now time.Time) clus
 			row.curves = newCurves(row.plot, endWithDemand(v), s.next(v.Soon, v.Day), v.UsableCores, now)
 			row.Use = fmt.Sprintf("%s of %s cores", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores))
 			if v.MemoryUse != nil {
-				row.Memory = v.MemoryUse.DescribeShares()
+				row.Memory = display.Percent(v.MemoryUse.Share()) + " of " + display.Memory(v.MemoryUse.UsableMiB)
 			}
 			row.Slots = v.Slots[:min(3, len(v.Slots))]
 		}

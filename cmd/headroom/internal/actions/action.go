@@ -115,8 +115,9 @@ var ByName = map[Name]Action{
 		},
 		About: "The VM keeps running, apart from a brief downtime at the end. The destination must have capacity for it.",
 		Yes:   "Move it now", TakesHost: true,
+		Flags: []Flag{overcommitFlag},
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
-			reply, err := c.Migrate(ctx, a.What, a.To)
+			reply, err := c.MigrateAs(ctx, a.What, api.MigrateRequest{To: a.To, Overcommit: a.Drain.Has(overcommitFlag.Name)})
 			return fmt.Sprintf("%s is migrating to %s.", a.What, reply.To), err
 		},
 	},

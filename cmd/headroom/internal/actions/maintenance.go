@@ -12,12 +12,15 @@ import (
 	"headroom/cmd/headroom/internal/text/display"
 )
 
-// Flag is an option of a drain or a return. Its name is that of the command line.
+// Flag is an option of a drain, a return or a migration. Its name is that of the command line.
 type Flag struct{ Name, Text string }
 
-var deleteSourceFlag = Flag{"delete-source", "Delete the old disk images once their copies are confirmed"}
+var (
+	deleteSourceFlag = Flag{"delete-source", "Delete the old disk images once their copies are confirmed"}
+	overcommitFlag   = Flag{"overcommit", "Allow destinations on which the memory only fits at measured use"}
+)
 
-// DrainOptions are those of a drain or a return, as an operator has typed them.
+// DrainOptions are those of a drain, a return or a migration, as an operator has typed them.
 type DrainOptions struct {
 	Flags         []string
 	MaxDowntimeMS string
@@ -31,7 +34,8 @@ func (o DrainOptions) Has(flag string) bool { return slices.Contains(o.Flags, fl
 func NewDrainRequest(a Arguments) (api.DrainRequest, error) {
 	o := a.Drain
 	r := api.DrainRequest{Reason: a.Reason, WithDisks: o.Has("with-disks"), DeleteSource: o.Has(deleteSourceFlag.Name), Offline: o.Has("offline"),
-		RestartContainers: o.Has("restart-containers"), AllowThrottling: o.Has("allow-throttling"), Force: o.Has("force"), Overcommit: o.Has("overcommit")}
+		RestartContainers: o.Has("restart-containers"), AllowThrottling: o.Has("allow-throttling"), Force: o.Has("force"),
+		Overcommit: o.Has(overcommitFlag.Name)}
 	hours, err := parseAmount("hours", a.Hours)
 	if err != nil {
 		return r, err
@@ -53,7 +57,7 @@ var drainAction = Action{
 		deleteSourceFlag,
 		{"offline", "Also move guests that are shut off"},
 		{"restart-containers", "Also move running containers, each with a restart"},
-		{"overcommit", "Allow destinations on which the memory only fits at measured use"},
+		overcommitFlag,
 		{"allow-throttling", "Throttle busy VMs (on libvirt, an aborted disk copy can then crash QEMU)"},
 		{"force", "Fill other hosts to their limit, and suspend anti-affinity"},
 	},
