@@ -51,7 +51,8 @@ var localDisk = object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdr
 var migrationSituations = []Situation{
 	{Name: "an operator moves a guest",
 		home: "h1", requests: 1, play: inOrder(expectOutput("h0", "doctor", `proxmox +ok`), expectOutput("h0", "doctor web", "2 of 2 hosts"),
-			migrations, retryStep(expectOutput("h1", "vms -v", `web +running +1 +32 +\d+ +0\.`)), expectOutput("h1", "status", "proxmox https.*connected"))},
+			migrations, retryStep(expectOutput("h1", "vms -v", `web +running +1 +32 +\d+ +\d+( \(\w+\))? +0\.`)),
+			expectOutput("h1", "status", "proxmox https.*connected"))},
 	{Name: "the planner ends contention", mode: "auto", home: "h1", requests: 1,
 		guest:   func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.host.must-not.h2" },
 		prepare: hasNeighbour(func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.pin" }), isUnready: true,
