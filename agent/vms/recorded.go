@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/internal/recording"
 	"headroom/agent/platform"
+	"headroom/agent/units"
 	"headroom/predict"
 )
 
@@ -24,7 +25,7 @@ func (m *Monitor) setRecordedDomains(recorded *recording.Host, domains []platfor
 		v.ResidentMiB = cmp.Or(guest.ResidentMiB, math.NaN())
 		v.Memory = guest.Memory
 		v.Far, _ = far.readWeek(&v.VM, now) // a recording is in memory
-		v.holdDemand(float64(guest.Cores.Week.At(now)))
+		v.holdDemand(guest.Cores.Week.FindLatest(now, 7*units.Day))
 		if dom.IsContainer() {
 			m.setContainerSize(v)
 			v.updateContainerMemory(now)

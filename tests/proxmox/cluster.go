@@ -93,6 +93,7 @@ type state struct {
 	hasCoarseMonth bool
 	// rrdAge limits the rows of the RRD; 0: nothing does.
 	rrdAge time.Duration
+	rrdGap rrdGap
 	// monthlyGrowth is the share by which the CPU load has risen in each month.
 	monthlyGrowth float64
 	hasQDevice    bool

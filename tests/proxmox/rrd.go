@@ -18,6 +18,9 @@ var rrdFrames = map[int]map[string]rrdFrame{
 	9: {"hour": {60, 60}, "day": {60, 1440}, "week": {1800, 336}, "month": {1800, 1440}, "year": {21600, 1440}},
 }
 
+// rrdGap is a period in which nothing was recorded. A row is empty if more than half of it is missing.
+type rrdGap struct{ from, to time.Time }
+
 const daySeconds = 24 * 3600
 
 // encodedReply is a whole body. A month of rows would take far longer as objects.
@@ -37,7 +40,8 @@ func (c *Cluster) encodeRows(r *request, node string, addFields func(text []byte
 	for i := frame.rows; i > 0; i-- {
 		end := (now/frame.step - i + 1) * frame.step
 		text = fmt.Appendf(text, `{"time":%d`, end)
-		if end-frame.step >= c.hardware[node].joinedAt.Unix() {
+		missing := min(end, c.rrdGap.to.Unix()) - max(end-frame.step, c.rrdGap.from.Unix())
+		if end-frame.step >= c.hardware[node].joinedAt.Unix() && missing <= frame.step/2 {
 			text = addFields(text, end-frame.step, end)
 		}
 		text = append(text, '}')

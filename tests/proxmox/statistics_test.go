@@ -53,6 +53,7 @@ func TestNodeKeepsThePeakOfAGuestThatLeft(t *testing.T) {
 func TestShortStatisticsMakeTheVerdictUncertain(t *testing.T) {
 	for want, edit := range map[string]func(c *Cluster, _, _ *guest){
 		"repeat the assessment later": func(c *Cluster, _, _ *guest) { c.rrdAge = day },
+		"lack more than a day":        func(c *Cluster, _, _ *guest) { c.rrdGap = rrdGap{time.Now().Add(-6 * day), time.Now().Add(-day)} },
 		"Those on pve2 cover 8": func(c *Cluster, _, _ *guest) {
 			c.hardware["pve1"] = hardware{cores: 8, threads: 16, memoryMiB: 64 << 10, joinedAt: time.Now().Add(-day)}
 		},
@@ -61,6 +62,17 @@ func TestShortStatisticsMakeTheVerdictUncertain(t *testing.T) {
 		if len(got) != 1 || !got[0].AffectsFailover || !strings.Contains(got[0].Text, want) {
 			t.Errorf("%+v, want %q", got, want)
 		}
+	}
+}
+
+func TestRecentGapTakesNoCapacity(t *testing.T) {
+	r := assessPair(t, func(c *Cluster, first, second *guest) {
+		first.meanCPU, second.meanCPU = 0.5, 0.5
+		c.rrdGap = rrdGap{time.Now().Add(-2 * time.Hour), time.Now().Add(-10 * time.Minute)}
+	})
+
+	if !r.Capacity.Fits || len(r.Findings.Unknowns) > 0 {
+		t.Errorf("%s %+v", r.Capacity.Summary(), r.Findings.Unknowns)
 	}
 }
 

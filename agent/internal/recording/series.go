@@ -60,6 +60,16 @@ func (s Series[Unit]) FindPeak(until time.Time, period time.Duration) (peak floa
 	return peak
 }
 
+// FindLatest returns the last known value of a period before a time; NaN: there is none.
+func (s Series[Unit]) FindLatest(until time.Time, period time.Duration) float64 {
+	for n := stepOf(until); n >= stepOf(until.Add(-period)); n-- {
+		if !math.IsNaN(s.atStep(n)) {
+			return s.atStep(n)
+		}
+	}
+	return math.NaN()
+}
+
 // FindAge returns how long ago the first known step began; 0: there is none.
 func (s Series[Unit]) FindAge(now time.Time) time.Duration {
 	first := slices.IndexFunc(s.values, func(value float32) bool { return value >= 0 })
@@ -69,14 +79,14 @@ func (s Series[Unit]) FindAge(now time.Time) time.Duration {
 	return time.Duration(stepOf(now)-s.first-int64(first)) * step
 }
 
-// HasValueSince reports whether any step from a time on is known.
-func (s Series[Unit]) HasValueSince(from time.Time) bool {
-	for n := stepOf(from); n < s.first+int64(len(s.values)); n++ {
-		if !math.IsNaN(s.atStep(n)) {
-			return true
+// SumSharedGaps returns how much of a period before a time is unknown in both series.
+func (s Series[Unit]) SumSharedGaps(other Series[Unit], until time.Time, period time.Duration) (sum time.Duration) {
+	for n := stepOf(until.Add(-period)); n < stepOf(until); n++ {
+		if math.IsNaN(s.atStep(n)) && math.IsNaN(other.atStep(n)) {
+			sum += step
 		}
 	}
-	return false
+	return sum
 }
 
 func (s Series[Unit]) atStep(n int64) float64 {

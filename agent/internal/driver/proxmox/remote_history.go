@@ -24,10 +24,16 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 	out.Memory.PeakMiB = s.findResidentPeak(now, g)
 	out.Received = newSeries(now, func(r row) float64 { return r.NetIn.orNaN() }, s.month)
 	out.Sent = newSeries(now, func(r row) float64 { return r.NetOut.orNaN() }, s.month)
-	n.historyLength = max(n.historyLength, out.Busy.Month.FindAge(now), out.Busy.Week.FindAge(now))
+
+	age := max(out.Busy.Month.FindAge(now), out.Busy.Week.FindAge(now))
+	n.historyLength = max(n.historyLength, age)
 	n.monthStep = max(n.monthStep, findFirstStep(s.month))
-	if !out.Cores.Week.HasValueSince(now.Add(-7 * units.Day)) {
+	gaps := out.Busy.Week.SumSharedGaps(n.past.cpu.Busy.Week, now, min(age, 7*units.Day)) // in a gap of its own, it was shut off
+	switch {
+	case math.IsNaN(out.Cores.Week.FindLatest(now, 7*units.Day)):
 		n.unrecorded = append(n.unrecorded, g.id)
+	case gaps > units.Day:
+		n.interrupted = append(n.interrupted, g.id)
 	}
 
 	peak := findPeak(s.peaks)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -42,7 +43,9 @@ type remoteNode struct {
 	monthStep time.Duration
 	// unrecorded has the Domain.ID of each guest without statistics.
 	unrecorded []string
-	past       nodeStatistics
+	// interrupted has those whose statistics lack more than a day of the last week.
+	interrupted []string
+	past        nodeStatistics
 }
 
 // nodeStatus has its memory in bytes.
@@ -199,10 +202,15 @@ func (n *remoteNode) recordHost(ctx context.Context) error {
 	return nil
 }
 
-// estimateOwnCores compares the node with its guests in their last complete half hour.
+// estimateOwnCores compares the node with its guests in their last complete half hour. It returns 0 if that has no mean,
+// as after a restart: the guests have none either, so their whole load would count as the node's own.
 func (n *remoteNode) estimateOwnCores(rows []row) recording.Cores {
 	const period = 30 * time.Minute
 	start := n.reader.began.Truncate(period).Add(-period)
+	if math.IsNaN(float64(n.past.cpu.Busy.Week.At(start))) {
+		return 0
+	}
+
 	var sum, count recording.Threads
 	for _, r := range rows {
 		since := r.Time.asTime().Sub(start)

@@ -55,6 +55,9 @@ func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.
 	addIfAny(agentless.SubjectHistory, "Proxmox VE has no statistics of the last week for these guests, so their CPU demand is unknown: %s. "+
 		"Unless they have just started, see `systemctl status pvestatd rrdcached` on their nodes.",
 		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return slices.Contains(m.remote.unrecorded, dom.ID) }))
+	addIfAny(agentless.SubjectHistory, "The statistics of these guests and their nodes lack more than a day of the last week, so N+1 may miss peaks: %s. "+
+		"Give another node to --proxmox, or repeat the assessment later.",
+		r.selectGuests(func(m *Manager, dom *platform.Domain) bool { return slices.Contains(m.remote.interrupted, dom.ID) }))
 	switch step := r.findMonthStep(); {
 	case step >= longestRow:
 		unknowns = append(unknowns, agentless.Unknown{Subject: agentless.SubjectHistory,
