@@ -125,6 +125,9 @@ func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	if err != nil {
 		return api.Drain{}, err
 	}
+	if on && s.opts.RequestInventory != nil { // the operator may just have removed an obstacle
+		s.opts.RequestInventory()
+	}
 	if on != was {
 		text := "is being drained: its VMs leave, and it accepts none"
 		if !on {
