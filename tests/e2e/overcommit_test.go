@@ -23,8 +23,8 @@ func TestOvercommittedHostIsRelieved(t *testing.T) {
 		lab.VMOptions{Name: "idle2", Demand: "constant:0.01", Memory: 2700})
 	createVMs(t, c, 0,
 		lab.VMOptions{Name: "idle3", Demand: "constant:0.01", Memory: 2100},
-		lab.VMOptions{Name: "busy1", Demand: "constant:0.3", Memory: 1024},
-		lab.VMOptions{Name: "busy2", Demand: "constant:0.3", Memory: 1024})
+		lab.VMOptions{Name: "busy1", Demand: "constant:0.33", Memory: 1024},
+		lab.VMOptions{Name: "busy2", Demand: "constant:0.33", Memory: 1024})
 
 	for i := range c.Nodes {
 		if _, err := c.Lab.Host(i).Exec(t.Context(), "sh", "-ec", ageProcessesScript); err != nil {

@@ -41,8 +41,8 @@ func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
 
 // newSmallHosts makes a lab of its own, because a host's memory limit cannot be undone.
 func newSmallHosts(t *testing.T, cores float64, limitsMiB ...int) *cluster.Cluster {
-	program := requireLab(t).Nodes[0].Program
-	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprint("memory", os.Getpid()), Hosts: 2, Quota: cores, Rate: 1})
+	shared := requireLab(t)
+	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprint("memory", os.Getpid()), Hosts: 2, Quota: cores, Rate: shared.Lab.Rate()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func newSmallHosts(t *testing.T, cores float64, limitsMiB ...int) *cluster.Clust
 	for i, mib := range limitsMiB {
 		limitErr = errors.Join(limitErr, l.Host(i).LimitMemory(t.Context(), mib, 1))
 	}
-	c, err := cluster.New(t.Context(), l, program)
+	c, err := cluster.New(t.Context(), l, shared.Nodes[0].Program)
 	if err := errors.Join(limitErr, err); err != nil {
 		t.Fatal(err)
 	}

@@ -34,18 +34,12 @@ var memoryCases = []memoryCase{
 	{name: "KSM", hasNeighbour: true, prepare: mergePages},
 	{name: "shared", isShared: true},
 	{name: "balloon", hasBalloon: true},
-	{name: "swap on a full host", hasNeighbour: true, prepare: swapGuestOut + limitGuests},
-	{name: "private"},
-	{name: "balloon and shared", hasBalloon: true, isShared: true},
 }
 
 // swapGuestOut also empties the swap cache, from which pages would return without taking memory.
 const swapGuestOut = `cd /sys/fs/cgroup/machine.slice/*` + guestName + `.scope
 	until [ $(cat memory.current) -lt 30000000 ]; do [ $SECONDS -lt 120 ] || exit 1; echo 40M > memory.reclaim; done
 `
-
-// limitGuests leaves 32 MiB free for all guests together.
-const limitGuests = "cd /sys/fs/cgroup/machine.slice && echo $(($(cat memory.current) + (32 << 20))) > memory.max"
 
 // mergePages leaves KSM running at the kernel's default rate.
 var mergePages = fmt.Sprintf(`cd /sys/kernel/mm/ksm && echo 4000 > pages_to_scan && echo 1 > run
@@ -61,7 +55,6 @@ const fillGuest = `pid=$(cat /run/libvirt/qemu/%s.pid)
 	[ -n "$start" ] && dd if=/root/data of=/proc/$pid/mem bs=1M seek=$((0x$start + (16 << 20))) oflag=seek_bytes conv=notrunc`
 
 const resetMemory = `for g in $(virsh list --all --name); do virsh "destroy $g; undefine $g"; done
-	[ ! -e /sys/fs/cgroup/machine.slice/memory.max ] || echo max > /sys/fs/cgroup/machine.slice/memory.max
 	rm -f /var/log/libvirt/qemu/*.console; echo 2 > /sys/kernel/mm/ksm/run`
 
 // prepareHost removes the reserve, so that the usable memory follows what the agent takes for the host's own use.

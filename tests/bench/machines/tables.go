@@ -46,7 +46,7 @@ var sections = []section{
 			{"longest time with recovery, s", "s", "%.0f", largestFigure}})},
 	{"memory-source", "Memory of the source", "`virsh` migrates a guest of 256 MiB, while the agents watch. " +
 		"The guest is paused and has 128 MiB of random data; with a balloon of 128 MiB, it runs Linux. " +
-		"With KSM and on the full host, an equal neighbour stays behind. The full host is a cgroup with 32 MiB to spare. " +
+		"A guest that has never run is allocated only what it occupies. With KSM, an equal neighbour stays behind, and the savings end with the copy. " +
 		"Each cell has the MiB before the copy, the extreme during it, and the value 15 s afterwards. " +
 		"The extreme is the lowest value for the guest's swap, KSM, and the available and usable memory. The agents are read less often than the kernel.",
 		append(slices.Clone(memoryColumns), column{title: "KSM saves", figure: "merged"}, column{title: "neighbour's swap", figure: "neighbour_swap"})},
