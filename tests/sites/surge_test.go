@@ -58,8 +58,9 @@ func TestSurgeOfOneMinuteMovesFewVMs(t *testing.T) {
 		s.Pass(21 * time.Minute) // load balancing refills the source
 
 		routes := countRoutes(s)
-		if n := len(s.ListSuccessfulMigrations()); n > 12 {
-			s.T.Errorf("%d migrations: %v", n, routes)
+		left, all := routes["hv1 to hv2"]+routes["hv1 to hv3"], len(s.ListSuccessfulMigrations())
+		if left > 30/4 || all > 2*left {
+			s.T.Errorf("%d migrations: %v", all, routes)
 		}
 	})
 }
