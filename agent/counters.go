@@ -31,7 +31,8 @@ func (a *Agent) readCounters(ctx context.Context, inv *inventory) {
 func (a *Agent) reportActivity() {
 	now := a.view.Load()
 	isHigh := func(p *host.Pressure) bool { return p != nil && p.Some10 >= troublePressure }
-	isHostInTrouble := now.Resources.IsSwapping || isHigh(now.Measured.MemoryPressure) || isHigh(now.Measured.IOPressure)
+	isHostInTrouble := now.Resources.IsSwapping || now.Resources.IsDiskLimitInReach() ||
+		isHigh(now.Measured.MemoryPressure) || isHigh(now.Measured.IOPressure)
 
 	for i := range now.VMs {
 		vm := &now.VMs[i]

@@ -50,7 +50,7 @@ type Activity struct {
 	// DiskBytes and MajorFaults are per second.
 	DiskBytes, MajorFaults float64
 	ResidentMiB            float64
-	// IsInTrouble is true while its storage is down, or its host is short of memory or waits for I/O.
+	// IsInTrouble is true while its storage is down, or its host is short of memory, waits for I/O or could soon.
 	IsInTrouble bool
 }
 

@@ -6,6 +6,7 @@
 package resource
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -168,4 +169,15 @@ func (l Loss) AveragedWith(next Loss, interval time.Duration) Loss {
 		}
 	}
 	return next
+}
+
+// IsDiskLimitInReach reports whether a disk has so much demand that a rise could soon saturate it. On a slow disk, that
+// takes only a few requests from each VM.
+func (h *Host) IsDiskLimitInReach() bool {
+	const leastShare = 0.05
+
+	return slices.ContainsFunc(h.Pools, func(p Pool) bool {
+		limit := cmp.Or(p.Threshold, p.Capacity)
+		return p.Kind == Disk && limit > 0 && p.Demand >= leastShare*limit
+	})
 }

@@ -83,3 +83,12 @@ func TestJumpOfAPortCounterIsIgnored(t *testing.T) {
 		t.Errorf("%+v", pool)
 	}
 }
+
+func TestDiskLimitIsInReachOnlyIfKnownAndLoaded(t *testing.T) {
+	for limit, want := range map[float64]bool{0: false, 4e6: true, 500e6: false} {
+		h := Host{Pools: []Pool{{Kind: CPU, Capacity: 1, Demand: 1}, {Kind: Disk, Threshold: limit, Demand: 400e3}}}
+		if h.IsDiskLimitInReach() != want {
+			t.Errorf("with a limit of %g, want %v", limit, want)
+		}
+	}
+}
