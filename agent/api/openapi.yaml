@@ -3260,7 +3260,7 @@ components:
       - full_at
       type: object
     GrowthMargin:
-      description: GrowthMargin is how much growth still fits with N+1, for each resource alone. A share of 1 or more is a lower bound.
+      description: GrowthMargin is how much growth still fits with N+1 at measured use, for each resource alone. A share of 1 or more is a lower bound.
       properties:
         cpu:
           description: as a share of the present demand

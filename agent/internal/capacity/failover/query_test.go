@@ -61,8 +61,9 @@ func TestSlowSearchForSpareHostsLeavesTheRestKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, began := startStallingHosts(t, "storage"), time.Now()
 		got, err := h.Capacity(t.Context())
-		if err != nil || !got.Fits || got.Runway.TimedOut != "" || time.Since(began) != 10*time.Second {
-			t.Fatalf("after %v: %+v; error %v", time.Since(began), got, err)
+		// The growth that fits waits 15 seconds for the same hosts, and is then left out.
+		if err != nil || !got.Fits || got.Runway.TimedOut != "" || got.Runway.Margin != nil || time.Since(began) != 25*time.Second {
+			t.Fatalf("after %v: %+v, %+v; error %v", time.Since(began), got.Runway, got, err)
 		}
 		if text := got.ExplainSurplus(0)[0]; got.Surplus.Limit != "" || !strings.HasPrefix(text, "Spare hosts unknown") {
 			t.Errorf("%+v: %s", got.Surplus, text)
