@@ -37,7 +37,8 @@ type Update struct {
 	Reason  string
 	// Cancelled is set with Done if an operator has cancelled the migration. Neither host has failed.
 	Cancelled bool
-	// Interrupted is the same for a VM that was changed or shut down during its copy. It may migrate again at once.
+	// Interrupted is the same for a VM that was changed or shut down during its copy, or whose agent restarted before it.
+	// It may migrate again at once.
 	Interrupted bool
 	// Alarm calls an operator: it says what happened and what to do. State, Closed,
 	// Reason and Done are not set with it.

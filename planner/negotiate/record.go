@@ -52,7 +52,8 @@ type SourceRecord struct {
 	Tuning      Tuning `json:"tuning,omitzero"`
 	Cancelled   bool   `json:"cancelled,omitempty"` // an operator has asked to stop the attempt
 	Offline     bool   `json:"offline,omitempty"`   // as in Need
-	// Interrupted means that the attempt was given up because the VM was changed or shut down.
+	// Interrupted means that the attempt was given up because the VM was changed or shut down, or because
+	// the agent restarted before the copy.
 	Interrupted bool `json:"interrupted,omitempty"`
 	// Unconfirmed means that the attempt was committed, and closed without the destination having taken the VM.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`

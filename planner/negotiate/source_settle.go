@@ -190,6 +190,7 @@ func RecoverSource(host HostID, timing Timing, r SourceRecord) (Source, []Effect
 	case SourceReserving:
 		// No migration was started: that needs a record of SourceMigrating.
 		s.Record.State = SourceAborted
+		s.Record.Interrupted = true // no failure of the VM or its destination
 		return s.closeAttempt(OutcomeAborted, "the agent restarted before the migration began", s.withdrawStamp(), s.newSend(Abort))
 	case SourceMigrating:
 		s.Failure = "the agent restarted during the migration"
