@@ -303,12 +303,16 @@ func (a *Agent) vmName(id string) string {
 	return ""
 }
 
-// withoutGrowth returns the disks without what changes while the VM runs.
+// withoutGrowth returns the disks without what changes while the VM runs, or when the kernel writes a new file out.
 func withoutGrowth(disks []planner.Disk) []planner.Disk {
 	out := slices.Clone(disks)
 	for i := range out {
 		if image := out[i].Image; image != nil {
 			out[i].Image = &planner.Image{Format: image.Format, Size: image.Size}
+		}
+		if file := out[i].File; file != nil {
+			out[i].File = new(*file)
+			out[i].File.Data = 0
 		}
 	}
 	return out

@@ -41,7 +41,7 @@ func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	expectOutput(0, maintain+"h0", "exit code 0")
 	expectOutput(0, maintain+"h1", "state is unknown.*"+KeyringPath+".*--check.*exit code 5")
 	expectOutput(0, maintain+"h1 --check true", "exit code 0")
-	expectOutput(0, "$1 capacity", `h1 must stay on: it serves storage \(Ceph\)`)
+	expectOutput(0, "$1 capacity -v", `h1 must stay on: it serves storage \(Ceph\)`)
 	expectOutput(1, drain, "Warning: .*state is unknown.*exit code 0")
 
 	must(t, s.InstallKeys(ctx))

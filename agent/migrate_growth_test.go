@@ -1,0 +1,19 @@
+package agent
+
+import (
+	"reflect"
+	"testing"
+
+	"headroom/planner"
+)
+
+func TestAllocatedBlocksAreNoChangeOfDevices(t *testing.T) {
+	newDisks := func(allocated int64) []planner.Disk {
+		return []planner.Disk{{Image: &planner.Image{Allocated: allocated}, File: &planner.DiskFile{Length: 1 << 20, Data: allocated}}}
+	}
+
+	asked := newDisks(4096)
+	if !reflect.DeepEqual(withoutGrowth(asked), withoutGrowth(newDisks(8192))) || asked[0].File.Data != 4096 {
+		t.Error("the allocation counts as a change, or the VM's own description has lost it")
+	}
+}
