@@ -38,6 +38,8 @@ type departure struct {
 	// pid is that of the VM's QEMU, and wasShutDown says that the guest has ended it during the copy.
 	pid         int
 	wasShutDown bool
+	// wasAbandoned is true if the agent restarted before the copy, which is no failure of the VM or its destination.
+	wasAbandoned bool
 }
 
 // Start writes the move to the journal, and carries it out in the background.
@@ -171,6 +173,7 @@ func (d *Driver) startAndFollow(ctx context.Context, vm planner.VMID, dep depart
 // resumeDeparture goes on with what the last agent has left.
 func (d *Driver) resumeDeparture(ctx context.Context, vm planner.VMID, dep departure) {
 	if dep.State == negotiate.SourceReserving {
+		dep.wasAbandoned = true
 		d.endDeparture(ctx, vm, dep, "the agent restarted before the migration began", migration.Result{Outcome: negotiate.OutcomeAborted})
 		return
 	}
@@ -253,6 +256,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 		return
 	}
 	isCancelled := r.CancelledBy != "" && (result.Outcome == negotiate.OutcomeAborted || result.Outcome == negotiate.OutcomeRefused)
+	isInterrupted := !isCancelled && (dep.wasShutDown || dep.wasAbandoned)
 	if isCancelled {
 		result.Outcome, reason = negotiate.OutcomeAborted, "cancelled by "+r.CancelledBy
 	}
@@ -263,7 +267,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 		delete(d.seen, vm)
 	}
 	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,
-		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Interrupted: dep.wasShutDown && !isCancelled, Reason: reason, Done: &result})
+		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Interrupted: isInterrupted, Reason: reason, Done: &result})
 	d.noteRecord(vm, r) // last, so that no snapshot frees the VM before the planner can know the outcome
 }
 
