@@ -1,6 +1,6 @@
 // Package report writes the pages of results, such as those in tests/bench/results. A benchmark makes a
 // [Page], adds a section for each table, and writes the file. The page begins
-// with what a reader needs to judge the figures: date, commit, command, machine
+// with what a reader needs to judge the figures: date, version, commit, command, machine
 // and kernel. Nothing in such a page is written by hand.
 //
 // The package is for the commands below tests/bench. It must not import any other
@@ -84,8 +84,8 @@ func (p *Page) WriteFile(file string) error {
 func (p *Page) text(now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<!-- Written by `%s`. Do not edit. -->\n\n# %s\n\n%s\n\n", p.command, p.title, p.summary)
-	fmt.Fprintf(&b, "| | |\n| --- | --- |\n| Date | %s |\n| Commit | %s |\n| Command | `%s` |\n",
-		now.UTC().Format(time.DateOnly), strings.Join(p.commits, "; "), p.command)
+	fmt.Fprintf(&b, "| | |\n| --- | --- |\n| Date | %s |\n| Version | %s |\n| Commit | %s |\n| Command | `%s` |\n",
+		now.UTC().Format(time.DateOnly), describeVersions(p.commits), strings.Join(p.commits, "; "), p.command)
 	if took := now.Sub(p.started).Round(time.Second); took > 0 { // else the results are from earlier runs
 		duration := took.String()
 		if p.isInParts {
@@ -108,6 +108,28 @@ func currentCommit() string {
 		text += ", with changes that are not committed"
 	}
 	return text
+}
+
+// describeVersions names each version of the commits once.
+func describeVersions(commits []string) string {
+	var versions []string
+	for _, commit := range commits {
+		version := readVersion(commit)
+		if !slices.Contains(versions, version) {
+			versions = append(versions, version)
+		}
+	}
+	return strings.Join(versions, "; ")
+}
+
+// readVersion takes a result of currentCommit.
+func readVersion(commit string) string {
+	hash, _, _ := strings.Cut(commit, ",")
+	version, err := exec.Command("git", "show", "--end-of-options", hash+":cmd/headroom/VERSION").Output()
+	if err != nil {
+		return "unknown"
+	}
+	return strings.TrimSpace(string(version))
 }
 
 func describeMachine() string {

@@ -19,7 +19,8 @@ func TestPageHasHeadAndSections(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(b)
-	for _, want := range []string{"Do not edit", "\n# Title\n\nWhat is measured.\n", "| Date | 20", "| Commit | ", "| Command | `make bench-x` |",
+	for _, want := range []string{"Do not edit", "\n# Title\n\nWhat is measured.\n", "| Date | 20", "| Version | ", "| Commit | ",
+		"| Command | `make bench-x` |",
 		" CPUs", "| Kernel | Linux ", "\n## First\n\nSmaller is better.\n\n| a |\n| --- |\n| 1 |\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
