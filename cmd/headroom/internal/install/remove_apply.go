@@ -14,7 +14,9 @@ import (
 var removeScript string
 
 // leaveScript also deletes the keys of an agent that cannot start, for which `headroom leave` fails.
-const leaveScript = `headroom leave || rm -f /etc/headroom/gossip.key /etc/headroom/host.key /etc/headroom/host.pem /etc/headroom/ca.pem`
+// Renewed and rotated keys are in the data directory.
+const leaveScript = `headroom leave || rm -f /etc/headroom/gossip.key /etc/headroom/host.key /etc/headroom/host.pem /etc/headroom/ca.pem \
+  /var/lib/headroom/trust.json /var/lib/headroom/host.key /var/lib/headroom/host.pem`
 
 // Apply changes one host at a time, and stops at the first failure.
 func (r Removal) Apply(ctx context.Context, out io.Writer) error {

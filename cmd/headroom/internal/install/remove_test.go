@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/mesh"
 )
 
 const mockAgent = `case "$*" in
@@ -94,8 +95,9 @@ func TestBrokenAgentIsRemovedWithItsKeys(t *testing.T) {
 		err = removal.Apply(t.Context(), io.Discard)
 	}
 
-	mesh := config.Default().Mesh
-	for _, want := range []string{mesh.KeyFile, mesh.TLSKeyFile, "headroom hook remove\ndpkg --remove headroom"} {
+	defaults := config.Default()
+	secrets := append(mesh.StateFiles(defaults.Agent.DataDir), defaults.Mesh.KeyFile, defaults.Mesh.TLSKeyFile)
+	for _, want := range append(secrets, "headroom hook remove\ndpkg --remove headroom") {
 		if err != nil || !strings.Contains(readCalls(), want) {
 			t.Errorf("%v; want %q in\n%s", err, want, readCalls())
 		}
