@@ -19,7 +19,11 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
       - name: The tag names the version
-        run: test "$(.ci/version)" = "$(PACKAGE_VERSION=$GITHUB_REF_NAME .ci/version)"
+        run: |
+          if [ "$(.ci/version)" != "$(PACKAGE_VERSION=$GITHUB_REF_NAME .ci/version)" ]; then
+            echo "$GITHUB_REF_NAME has the version $(.ci/version): tag the commit that writes the number to cmd/headroom/VERSION" >&2
+            exit 1
+          fi
       - run: apt-get update && apt-get install -y gcc-aarch64-linux-gnu
       - run: make dist && make dist ARCH=arm64
       - uses: actions/upload-artifact@v4
@@ -40,6 +44,7 @@ jobs:
           name: packages
       - run: >-
           gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag
+          --prerelease=${{ contains(github.ref_name, '-') }}
           --notes "Before you upgrade, read $GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md"
         env:
           GH_TOKEN: ${{ github.token }}
