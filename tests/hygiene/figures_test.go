@@ -4,15 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
-
-	"headroom/tests/checkout"
-	"headroom/tests/require"
 )
 
 const benchmarkSummary = "docs/benchmarks/README.md"
@@ -120,29 +116,6 @@ func TestMeasurementsAreCited(t *testing.T) {
 			uncited := kernelVersion.ReplaceAllString(citedFigure.ReplaceAllString(line, ""), "")
 			if bare := bareFigure.FindString(uncited); bare != "" {
 				t.Errorf("%s: %q does not link to its result, as tests/bench/README.md describes: %s", page, bare, line)
-			}
-		}
-	}
-}
-
-var measuredCommits = regexp.MustCompile(`(?m)^\| Commit \| (.+) \|$`)
-
-// TestResultsAreNoOlderThanTheLastRelease also fails for results of uncommitted code.
-func TestResultsAreNoOlderThanTheLastRelease(t *testing.T) {
-	require.Asked(t, require.History)
-	last, err := checkout.FindRelease(checkout.LastRelease)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for _, page := range findFiles(t, ".md") {
-		row := measuredCommits.FindStringSubmatch(readFile(t, page))
-		if row == nil {
-			continue
-		}
-		for commit := range strings.SplitSeq(row[1], "; ") {
-			if err := exec.CommandContext(t.Context(), "git", "merge-base", "--is-ancestor", last.Commit, commit).Run(); err != nil {
-				t.Errorf("%s is from %s, which does not contain release %s: run it again, or remove it with its figures", page, commit, last.Version)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"headroom/agent/config"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated pages of docs/reference")
+var update = flag.Bool("update", false, "rewrite the generated pages")
 
 // checkPage compares a generated page with what it must be, or writes it.
 func checkPage(t *testing.T, page, want string) {
@@ -28,7 +28,7 @@ func checkPage(t *testing.T, page, want string) {
 		return
 	}
 	if readFile(t, page) != want {
-		t.Errorf("%s is out of date: run `go test ./tests/hygiene -update` and commit it", page)
+		t.Errorf("%s is out of date: run `HEADROOM_REQUIRE=history go test ./tests/hygiene -run %s -update` and commit it", page, t.Name())
 	}
 }
 

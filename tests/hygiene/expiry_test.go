@@ -1,0 +1,150 @@
+package hygiene
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"headroom/tests/require"
+)
+
+const (
+	resultsDir   = "tests/bench/results"
+	resultsIndex = resultsDir + "/README.md"
+)
+
+var (
+	planningCode  = []string{"planner", "predict"}
+	balancingCode = slices.Concat(planningCode, []string{"agent/vms", "agent/internal/advice", "agent/internal/resource"})
+	migratingCode = []string{"planner/negotiate", "agent/migration", "agent/hypervisor", "agent/tunnel", "agent/internal/driver/libvirt"}
+	managerCode   = []string{"agent/internal/driver/managed", "agent/internal/driver/incus"}
+	rebootCode    = []string{"internal/reboot", "agent/internal/sharedstorage"}
+)
+
+// measuredCode has the directories that decide each page's figures.
+var measuredCode = map[string][]string{
+	"alerts.md":         {"agent/internal/health"},
+	"assess.md":         {"agent/internal/analysis", "agent/internal/capacity", "agent/internal/driver/proxmox"},
+	"capacity.md":       planningCode,
+	"drain.md":          migratingCode,
+	"footprint.md":      {"agent/vms", "agent/history", "agent/hypervisor", "agent/internal/counters", "agent/internal/driver/libvirt", "bpf"},
+	"forecasts.md":      {"predict"},
+	"foresight.md":      planningCode,
+	"harm.md":           migratingCode,
+	"lifecycle.md":      {"agent", "mesh"},
+	"machines.md":       slices.Concat(migratingCode, []string{"bpf"}),
+	"managers.md":       slices.Concat(managerCode, []string{"agent/internal/driver/proxmox"}),
+	"memory-signals.md": {"agent/host", "agent/hypervisor"},
+	"memory.md":         balancingCode,
+	"mesh.md":           {"mesh", "planner/negotiate"},
+	"migrations.md":     migratingCode,
+	"parity.md":         migratingCode,
+	"planner.md":        planningCode,
+	"power.md":          planningCode,
+	"reboot-ceph16.md":  rebootCode,
+	"reboot-ceph20.md":  rebootCode,
+	"replay-learned.md": balancingCode,
+	"replay.md":         balancingCode,
+	"resources.md":      slices.Concat(balancingCode, []string{"agent/internal/counters"}),
+	"runway.md":         {"agent/internal/capacity/runway", "internal/growth"},
+	"sampler.md":        {"bpf"},
+	"sites.md":          slices.Concat(planningCode, []string{"agent"}),
+	"size.md":           slices.Concat(balancingCode, []string{"agent/internal/capacity"}),
+	"storage.md":        slices.Concat(rebootCode, []string{"agent/hypervisor"}),
+	"tunnel.md":         {"agent/tunnel", "mesh"},
+	"ui.md":             {"cmd/headroom/ui", "agent/internal/analysis"},
+	"xen.md":            migratingCode,
+}
+
+// readHeadRow returns a value from the table with which a page of results begins.
+func readHeadRow(t *testing.T, page, name string) string {
+	t.Helper()
+	pattern := regexp.MustCompile(`(?m)^\| ` + name + ` \| (.+) \|$`)
+	row := pattern.FindStringSubmatch(readFile(t, filepath.Join(resultsDir, page)))
+	if row == nil {
+		t.Fatalf("%s has no row %q: run its benchmark again", page, name)
+	}
+	return row[1]
+}
+
+func TestResultsNameTheirVersionAndCode(t *testing.T) {
+	for _, file := range findFiles(t, ".md") {
+		if filepath.Dir(file) == resultsDir && file != resultsIndex && measuredCode[filepath.Base(file)] == nil {
+			t.Errorf("add %s to measuredCode", file)
+		}
+	}
+
+	for page, dirs := range measuredCode {
+		if strings.Contains(readHeadRow(t, page, "Version"), "unknown") {
+			t.Errorf("%s is from an unknown version: run its benchmark in a clone", page)
+		}
+		for _, dir := range dirs {
+			if _, err := os.Stat(filepath.Join(root, dir)); err != nil {
+				t.Errorf("the code of %s has moved: %v", page, err)
+			}
+		}
+	}
+}
+
+// listChangedCode returns the source files that have changed since any part of a page was measured.
+func listChangedCode(t *testing.T, page string) []string {
+	t.Helper()
+	var changed []string
+	for commit := range strings.SplitSeq(readHeadRow(t, page, "Commit"), "; ") {
+		args := []string{"-C", root, "diff", "--name-only", commit, "--", ":!*_test.go", ":!*.md", ":!*/testdata/*"}
+		files, err := exec.CommandContext(t.Context(), "git", slices.Concat(args, measuredCode[page])...).Output()
+		if err != nil {
+			t.Fatalf("%s is from %q, which is no commit: run its benchmark on committed code: %v", page, commit, err)
+		}
+		changed = append(changed, strings.Fields(string(files))...)
+	}
+
+	slices.Sort(changed)
+	return slices.Compact(changed)
+}
+
+func TestReadmeOfAReleaseQuotesCurrentResults(t *testing.T) {
+	require.Asked(t, require.History)
+
+	quoted := map[string]bool{}
+	for _, source := range figureSource.FindAllStringSubmatch(readFile(t, "README.md"), -1) {
+		quoted[filepath.Base(source[2])] = true
+	}
+
+	for page := range quoted {
+		changed := listChangedCode(t, page)
+		if len(changed) > 0 {
+			t.Errorf("%s has expired, because %s has changed: run %s", page, changed[0], readHeadRow(t, page, "Command"))
+		}
+	}
+}
+
+const resultsHead = `# Results
+
+A page expires when the code that it measures changes. Its figures then describe the version that it names, and may differ in later ones.
+A version such as 1.2.0~dev is a state during the development of 1.2.0. This list is generated for each release.
+
+| page | measured version | state |
+| --- | --- | --- |
+`
+
+func TestReleaseListsItsExpiredResults(t *testing.T) {
+	require.Asked(t, require.History)
+
+	var rows strings.Builder
+	for _, page := range slices.Sorted(maps.Keys(measuredCode)) {
+		state := "current"
+		if len(listChangedCode(t, page)) > 0 {
+			state = "expired"
+		}
+		fmt.Fprintf(&rows, "| [%s](%s) | %s | %s |\n", strings.TrimSuffix(page, ".md"), page, readHeadRow(t, page, "Version"), state)
+	}
+
+	checkPage(t, resultsIndex, resultsHead+rows.String())
+}
