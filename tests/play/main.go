@@ -43,7 +43,7 @@ func main() {
 }
 
 func run(ctx context.Context, hosts int) (err error) {
-	fmt.Printf("Starting %d simulated hosts. Their agents first measure the VMs for half a minute.\n", hosts)
+	fmt.Printf("Starting %d simulated hosts. Their agents first measure the VMs for about a minute.\n", hosts)
 	c, err := newCluster(hosts)
 	if err != nil {
 		return err
