@@ -68,17 +68,24 @@ func (w workstation) checkInstall(t *testing.T, succeeds bool, want string) {
 // sshConfig takes a key and a directory. It tries to turn off the check of host keys.
 const sshConfig = "IdentityFile %s\nUserKnownHostsFile %s/known_hosts\nStrictHostKeyChecking no\nBatchMode yes\nConnectTimeout 120\n"
 
-// installOverSSH makes a cluster of two bare hosts. The first run knows no host key, and in the second hv1 cannot join.
-func installOverSSH(t *testing.T, g *machines.Group) workstation {
+// newWorkstation returns a workstation that knows no host key yet, and the content for its known_hosts.
+func newWorkstation(t *testing.T, g *machines.Group) (w workstation, knownHosts string) {
 	t.Helper()
-	w := workstation{g: g, home: unpackPackage(t)}
-	config, knownHosts := fmt.Sprintf(sshConfig, filepath.Join(machines.Dir, "key"), w.home), ""
+	w = workstation{g: g, home: unpackPackage(t)}
+	config := fmt.Sprintf(sshConfig, filepath.Join(machines.Dir, "key"), w.home)
 	for _, m := range g.Machines() {
 		config += "Host " + m.Name() + "\nHostName " + m.Address() + "\n"
 		knownHosts += m.Address() + " " + run(t, m, "cat /etc/ssh/ssh_host_ed25519_key.pub")
 	}
 	w.writeFile(t, "ssh_config", config)
 	w.writeFile(t, "common.toml", machines.AgentSettings)
+	return w, knownHosts
+}
+
+// installOverSSH makes a cluster of two bare hosts. The first run knows no host key, and in the second hv1 cannot join.
+func installOverSSH(t *testing.T, g *machines.Group) workstation {
+	t.Helper()
+	w, knownHosts := newWorkstation(t, g)
 	w.checkInstall(t, false, "nothing was changed.*Host key verification failed")
 
 	w.writeFile(t, "known_hosts", knownHosts)
