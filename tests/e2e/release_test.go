@@ -18,12 +18,17 @@ import (
 // each host also gets its VM back after a drain.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
-	releases := map[string]string{
-		"0.1.0": "h0: its agent is too old", "0.2.0": "WITHOUT", "0.3.0": "WITHOUT", "0.4.0": "WITHOUT", "0.5.0": "WITHOUT",
-		"0.6.0": "WITHOUT", "0.7.0": "WITHOUT",
+	releases, err := checkout.ListReleases()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for version, capacity := range releases {
-		t.Run(version, func(t *testing.T) { playBesideRelease(t, version, capacity) })
+
+	for _, release := range releases {
+		capacity := "WITHOUT"
+		if release.Version == "0.1.0" {
+			capacity = "h0: its agent is too old"
+		}
+		t.Run(release.Version, func(t *testing.T) { playBesideRelease(t, release.Version, capacity) })
 	}
 }
 
