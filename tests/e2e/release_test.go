@@ -24,22 +24,18 @@ func TestReleasesWorkTogether(t *testing.T) {
 	}
 
 	for _, release := range releases {
-		capacity := "WITHOUT"
-		if release.Version == "0.1.0" {
-			capacity = "h0: its agent is too old"
-		}
-		t.Run(release.Version, func(t *testing.T) { playBesideRelease(t, release.Version, capacity) })
+		t.Run(release.Version, func(t *testing.T) { playBesideRelease(t, release.Version) })
 	}
 }
 
 // TestClusterWithPreviousVersion is the case of TestReleasesWorkTogether that every rolling upgrade relies on.
 func TestClusterWithPreviousVersion(t *testing.T) {
 	require.Asked(t, require.Upgrade)
-	playBesideRelease(t, checkout.LastRelease, "WITHOUT")
+	playBesideRelease(t, checkout.LastRelease)
 }
 
-// playBesideRelease plays that with one release. capacity is a part of a newer agent's answer to that command.
-func playBesideRelease(t *testing.T, version, capacity string) {
+// playBesideRelease plays that with one release.
+func playBesideRelease(t *testing.T, version string) {
 	release := buildRelease(t, version)
 	knowsOperators := version != "0.1.0" && version != "0.2.0"
 	c := requireCluster(t, "auto", makeQuickSettings(nil))
@@ -61,6 +57,11 @@ func playBesideRelease(t *testing.T, version, capacity string) {
 	if knowsOperators {
 		checkDrainAndReturn(t, c, older, newer)
 		checkDrainAndReturn(t, c, newer, older)
+	}
+
+	capacity := "WITHOUT"
+	if version == "0.1.0" {
+		capacity = "h0: its agent is too old"
 	}
 	awaitAnswer(t, newer, "capacity", capacity)
 
