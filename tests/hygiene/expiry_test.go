@@ -23,7 +23,6 @@ var (
 	planningCode  = []string{"planner", "predict"}
 	balancingCode = slices.Concat(planningCode, []string{"agent/vms", "agent/internal/advice", "agent/internal/resource"})
 	migratingCode = []string{"planner/negotiate", "agent/migration", "agent/hypervisor", "agent/tunnel", "agent/internal/driver/libvirt"}
-	managerCode   = []string{"agent/internal/driver/managed", "agent/internal/driver/incus"}
 	rebootCode    = []string{"internal/reboot", "agent/internal/sharedstorage"}
 )
 
@@ -39,7 +38,7 @@ var measuredCode = map[string][]string{
 	"harm.md":           migratingCode,
 	"lifecycle.md":      {"agent", "mesh"},
 	"machines.md":       slices.Concat(migratingCode, []string{"bpf"}),
-	"managers.md":       slices.Concat(managerCode, []string{"agent/internal/driver/proxmox"}),
+	"managers.md":       {"agent/internal/driver/managed", "agent/internal/driver/incus", "agent/internal/driver/proxmox"},
 	"memory-signals.md": {"agent/host", "agent/hypervisor"},
 	"memory.md":         balancingCode,
 	"mesh.md":           {"mesh", "planner/negotiate"},
