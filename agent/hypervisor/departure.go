@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"time"
 
@@ -10,62 +11,69 @@ import (
 	"headroom/agent/hypervisor/internal/qemu"
 )
 
-// libvirt ends the process of a VM that has migrated, and returns when all its memory is
-// free. That takes the kernel a second for some gigabytes, and libvirt looks only every 200
-// ms. But the copy may run as soon as no thread of the process can run the guest any more.
+// Once the destination has the whole VM, libvirt confirms the migration in the VM's status file. From then on it refuses to
+// resume the VM, so the copy may run. Later signs are worse:
 //
-// Before libvirt ends the process, it waits for the viewer of a SPICE console to follow the VM:
-// ten seconds if that is asleep or cannot reach the destination. By then libvirt has saved that
-// the destination has the VM. From that moment it refuses to resume the VM, and ends the process
-// also after a restart of its own. So for such a VM that note is enough.
+//   - libvirt waits up to ten seconds for a SPICE viewer before it ends QEMU, and then until the memory is free.
+//   - If libvirtd dies before it ends QEMU, its successor does so. It removes the status file, and neither its API nor
+//     the VM's log distinguishes that from a failure.
 
-// exitInterval is how often a process is looked at that will end within a moment.
-const exitInterval = 2 * time.Millisecond
+// departureInterval is how often a VM is checked during its switchover.
+const departureInterval = 2 * time.Millisecond
+
+// departure has the evidence of whether a VM has migrated.
+type departure struct {
+	driver *Libvirt
+	name   string
+	pid    int // of QEMU; 0 if it is unknown
+	status qemu.StatusFile
+}
 
 // watchDeparture calls left when the VM has migrated and can never run here again. The caller
-// must call end.
-func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (end func()) {
+// must call end with the result of the migration.
+func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (end func(error)) {
 	stopped, forget := d.stopped.waitFor(id)
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	done := make(chan struct{})
+
 	go func() {
 		defer close(done)
 		name, err := callOnDomain(ctx, d, d.domainPool, id, "name", (*libvirt.Domain).GetName)
 		if err != nil {
-			return // Migrate tells the end
+			return // Migrate reports the result
 		}
-		pid := d.pids.FindProcess(name, id)
-		if pid == 0 {
-			return
-		}
+
 		status := qemu.StatusFile{Path: filepath.Join(d.o.RunDir, name+".xml")}
-		mayWait := status.HasSPICE()
-		select {
-		case <-stopped: // for the last pages
-		case <-ctx.Done():
-			return
-		}
-		tick := time.NewTicker(exitInterval)
-		defer tick.Stop()
-		for !d.pids.IsExiting(pid) {
-			if mayWait && status.IsConfirmed() {
-				left()
-				return
-			}
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
-		}
-		// The process may also have crashed. libvirt writes to the log before it ends one.
-		if qemu.MigratedAway(d.o.LogDir, name) {
+		vm := departure{driver: d, name: name, pid: d.pids.FindProcess(name, id), status: status}
+		if vm.await(ctx, stopped) {
 			left()
 		}
 	}()
-	return func() {
-		cancel()
+
+	return func(result error) {
+		cancel(result)
 		forget()
 		<-done
+	}
+}
+
+// await reports whether the VM has migrated. It polls from the moment in which the VM is stopped for its last pages.
+func (v *departure) await(ctx context.Context, stopped <-chan struct{}) bool {
+	var ticks <-chan time.Time
+	for {
+		select {
+		case <-stopped:
+			ticks = time.Tick(departureInterval)
+		case <-ticks:
+		case <-ctx.Done(): // libvirtd may have died since the last check, or before it sent the event
+			return errors.Is(context.Cause(ctx), ErrUnknownOutcome) && v.status.IsConfirmed()
+		}
+
+		if v.status.IsConfirmed() {
+			return true
+		}
+		if v.pid != 0 && v.driver.pids.IsExiting(v.pid) { // the status file may be gone, or QEMU has crashed
+			return qemu.MigratedAway(v.driver.o.LogDir, v.name)
+		}
 	}
 }

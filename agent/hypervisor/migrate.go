@@ -30,7 +30,8 @@ func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (_ MigrateResul
 	stats, forget := d.completed.waitFor(r.ID)
 	defer forget()
 	if r.Left != nil && d.dialect.processes {
-		defer d.watchDeparture(ctx, r.ID, r.Left)()
+		endWatch := d.watchDeparture(ctx, r.ID, r.Left)
+		defer func() { endWatch(err) }()
 	}
 	putBack, err := d.prepareDeparture(ctx, &r)
 	if err != nil {

@@ -53,11 +53,10 @@ func TestCopyDoesNotWaitForMemory(t *testing.T) {
 	})
 }
 
-// dyingLibvirtd dies while it clears up behind a VM that has left, and is back after a while. As on
-// Xen, the suspended VM is still there.
+// dyingLibvirtd dies while it clears up behind a VM that has left, and is back after a while. The rest of the VM is still there.
 type dyingLibvirtd struct {
 	*simulated.Driver
-	metadata  hypervisor.Metadata
+	rest      hypervisor.Domain
 	dead      atomic.Bool
 	destroyed atomic.Bool
 }
@@ -67,7 +66,7 @@ func (d *dyingLibvirtd) Migrate(ctx context.Context, r hypervisor.MigrateRequest
 	if err != nil {
 		return hypervisor.MigrateResult{}, err
 	}
-	d.metadata = dom.Metadata
+	d.rest.Metadata = dom.Metadata
 	if _, err := d.Driver.Migrate(ctx, r); err != nil {
 		return hypervisor.MigrateResult{}, err
 	}
@@ -81,8 +80,8 @@ func (d *dyingLibvirtd) LookupState(ctx context.Context, id string) (hypervisor.
 	switch {
 	case d.dead.Load():
 		return hypervisor.Domain{}, false, errors.New("libvirtd is not connected")
-	case d.metadata.Lease != "" && !d.destroyed.Load():
-		return hypervisor.Domain{ID: id, State: hypervisor.PMSuspended, Metadata: d.metadata}, true, nil
+	case d.rest.Metadata.Lease != "" && !d.destroyed.Load():
+		return d.rest, true, nil
 	}
 	return d.Driver.LookupState(ctx, id)
 }
@@ -94,9 +93,18 @@ func (d *dyingLibvirtd) Destroy(context.Context, string) error {
 
 // TestRestOfMovedVMIsDestroyed checks that nobody can wake what a VM has left behind.
 func TestRestOfMovedVMIsDestroyed(t *testing.T) {
+	t.Run("Xen", func(t *testing.T) {
+		checkRestIsDestroyed(t, hypervisor.Domain{ID: vmID, State: hypervisor.PMSuspended})
+	})
+	t.Run("QEMU, while libvirtd starts", func(t *testing.T) {
+		checkRestIsDestroyed(t, hypervisor.Domain{ID: vmID, State: hypervisor.Paused, Reason: hypervisor.ReasonMigration})
+	})
+}
+
+func checkRestIsDestroyed(t *testing.T, rest hypervisor.Domain) {
 	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
 		var a *dyingLibvirtd
-		b.wrap = func(d *simulated.Driver) Hypervisor { a = &dyingLibvirtd{Driver: d}; return a }
+		b.wrap = func(d *simulated.Driver) Hypervisor { a = &dyingLibvirtd{Driver: d, rest: rest}; return a }
 		b.restart("a")
 		if err := b.move("a", "b"); err != nil {
 			t.Fatal(err)

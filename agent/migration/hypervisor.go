@@ -291,8 +291,8 @@ func (m *Manager) destroyLocal(ctx context.Context, e negotiate.DestroyLocal, st
 }
 
 // cleanUpMoved removes what is left of a VM that has moved away, so that nobody starts it here.
-// libvirt does that itself unless it died in between: then the definition is still here, and on
-// Xen also the suspended VM. The token shows whether the VM has come back since. Where the site
+// libvirt does that itself unless it died in between: then the definition is still here, and
+// perhaps the suspended VM. The token shows whether the VM has come back since. Where the site
 // defines its VMs on several hosts, only the token goes.
 func (m *Manager) cleanUpMoved(ctx context.Context, r negotiate.SourceRecord) {
 	var dom hypervisor.Domain
@@ -301,7 +301,7 @@ func (m *Manager) cleanUpMoved(ctx context.Context, r negotiate.SourceRecord) {
 		dom, ok, err = m.opts.Hypervisor.LookupState(ctx, string(r.VM))
 		return err
 	})
-	suspended := dom.State == hypervisor.PMSuspended
+	suspended := dom.State == hypervisor.PMSuspended || dom.State == hypervisor.Paused && dom.Reason == hypervisor.ReasonMigration
 	if err != nil || !ok || dom.State.Live() && !suspended || dom.Metadata.Lease != string(r.Lease) || negotiate.Attempt(dom.Metadata.Attempt) != r.Attempt {
 		return
 	}

@@ -33,6 +33,7 @@ func TestGuestsAreNotHarmed(t *testing.T) {
 	s.runCase("pending devices", checkPendingDevices)
 	s.runCase("dry runs", checkDryRuns)
 	s.runCase("changes", checkChangesDuringCopy)
+	s.runCase("libvirtd dies in the switchover", checkCrashDuringConfirmation)
 	s.runCase("aborts", checkAborts)
 }
 

@@ -13,12 +13,6 @@ type StatusFile struct {
 	last os.FileInfo // when it was last read
 }
 
-// HasSPICE reports whether the VM has a SPICE console.
-func (s *StatusFile) HasSPICE() bool {
-	text, err := os.ReadFile(s.Path)
-	return err == nil && bytes.Contains(text, []byte("<graphics type='spice'"))
-}
-
 // IsConfirmed reports whether libvirt has noted, since the last call, that the destination has
 // finished the VM's migration. It returns false if the file cannot be read.
 func (s *StatusFile) IsConfirmed() bool {
