@@ -107,6 +107,7 @@ func median(list []Timing, figure func(Timing) float64) float64 {
 func (s Summary) Figures() map[string]float64 {
 	out := map[string]float64{
 		"lab_faults": float64(s.Faults), "lab_double_runs": float64(s.DoubleRuns), "lab_lost_vms": float64(s.LostVMs),
+		"lab_missed_phases": float64(s.Missed),
 		"lab_leaked_leases": float64(s.LeakedLeases), "lab_unsettled": float64(s.Unsettled), "settle_s_max": s.SettleSMax,
 		"bare_faults": float64(s.BareFaults), "bare_double_runs": float64(s.BareDoubleRuns),
 		"bare_lost_vms": float64(s.BareLostVMs), "bare_unsettled": float64(s.BareUnsettled),

@@ -73,6 +73,8 @@ type side struct {
 	events chan hypervisor.Event // libvirt's events since discardEvents
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
+	// failedArrivals counts the trials in a row in which the VM did not get here.
+	failedArrivals int
 }
 
 // New returns a runner for the first two hosts of a cluster. The agents must run.

@@ -93,7 +93,31 @@ func (r *Runner) Run(ctx context.Context, t Trial) (Result, error) {
 	if res.Failed() {
 		res.Logs = r.collectLogs(ctx)
 	}
-	return res, r.resetLab(ctx, t, &res)
+	if err := r.resetLab(ctx, t, &res); err != nil || t.Bare {
+		return res, err
+	}
+	return res, r.avoidBackOff(ctx, m.to, res.Outcome == "moved" && !res.Died)
+}
+
+// maxFailedArrivals is how many failures in a row a destination accepts before it refuses their source for a while.
+const maxFailedArrivals = 3
+
+// avoidBackOff restarts a destination's agent before it would refuse the next trial's migration.
+func (r *Runner) avoidBackOff(ctx context.Context, to *side, hasArrived bool) error {
+	to.failedArrivals++
+	if hasArrived {
+		to.failedArrivals = 0
+	}
+	if to.failedArrivals <= maxFailedArrivals {
+		return nil
+	}
+
+	to.failedArrivals = 0
+	restart, err := r.killAgents(to)
+	if err != nil {
+		return err
+	}
+	return restart(ctx)
 }
 
 // prepareMigration waits until the VM works and the agents can migrate it.
