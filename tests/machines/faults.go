@@ -186,6 +186,10 @@ func (b *BrokenMigration) findGuest(ctx context.Context, guest string, f fault, 
 		b.home = to
 	}
 	b.Lost = !b.crashed && !(f.killsSource && b.home == from || f.killsDestination && b.home == to)
+	if b.Lost {
+		log, _ := b.home.Run(ctx, "tail -n 4 /var/log/libvirt/*/"+guest+".log") // the next boot buries the cause
+		b.Reason += "\n" + log
+	}
 	return b.home.BootGuest(ctx, guest)
 }
 
