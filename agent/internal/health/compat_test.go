@@ -1,6 +1,8 @@
 package health
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +48,22 @@ func TestReleasedSilence(t *testing.T) {
 				t.Errorf("its key has changed: %v", err)
 			}
 		})
+	})
+}
+
+func TestReleasedIsolation(t *testing.T) {
+	since := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+	record := func(t *testing.T, journal *historytest.Journal) {
+		m := openWithJournal(t, journal)
+		m.opts.Notify = func(api.HealthProblem, bool) {}
+		m.beginIsolation(since)
+	}
+
+	promised.ForEachJournal(t, "isolation.json", record, func(t *testing.T, journal *historytest.Journal) {
+		got := slices.Collect(maps.Values(openWithJournal(t, journal).isolation.Load()))
+		if len(got) != 1 || got[0].Subject != subjectIsolated || !got[0].Since.Equal(since) {
+			t.Errorf("read %+v, want an isolation since %v", got, since)
+		}
 	})
 }
 

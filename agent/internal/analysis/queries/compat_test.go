@@ -14,8 +14,9 @@ import (
 	"headroom/tests/compat/promised"
 )
 
-func TestReleasedLevelsOfAPeer(t *testing.T) {
-	const file, kind = "host-levels.json", "host-levels"
+// A host archives its own levels in the format in which it keeps those of a peer.
+func TestReleasedLevels(t *testing.T) {
+	const file = "host-levels.json"
 	want := levels.Host{
 		ID: "id-hv2", Name: "hv2", CoreSpeed: 1.25,
 		Imported: levels.Series{First: 499000, Cores: api.Values{1, 2}, Allocated: api.Values{1024, 2048}},
@@ -35,14 +36,19 @@ func TestReleasedLevelsOfAPeer(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer store.Close()
-		if err := store.PutRecord(kind, time.Now(), want.ID, content); err != nil {
-			t.Fatal(err)
+		for _, kind := range []string{"host-levels", "own-levels"} {
+			if err := store.PutRecord(kind, time.Now(), want.ID, content); err != nil {
+				t.Fatal(err)
+			}
 		}
 
 		service := &Service{opts: Options{Store: store, ListHosts: func() []hosts.Host { return nil }}}
 		got, err := service.readAbsentLevels()
 		if err != nil || !cmp.Equal(got, []levels.Host{want}) {
 			t.Errorf("read %+v, %v; want %+v", got, err, want)
+		}
+		if diff := cmp.Diff(want, service.readArchivedLevels()); diff != "" {
+			t.Error(diff)
 		}
 	})
 }
