@@ -102,7 +102,7 @@ func TestFinishFigures(t *testing.T) {
 
 func TestSummarize(t *testing.T) {
 	fault := func(r Result) Result {
-		r.Fault, r.Phase, r.Settled = CutLink, Switch, true
+		r.Fault, r.Phase, r.Settled, r.Hit = CutLink, Switch, true, true
 		return r
 	}
 	trials := []Result{
@@ -113,13 +113,15 @@ func TestSummarize(t *testing.T) {
 		fault(Result{Died: true}),
 		fault(Result{Leaked: 2}),
 		fault(Result{Trial: Trial{Bare: true}, Doubles: 3}),
+		{Trial: Trial{Fault: CutLink, Phase: Switch}, Settled: true}, // its migration was refused
 	}
 	trials[6].Bare, trials[5].Settled = true, false
 	timings := []Timing{{TotalMS: 110, DowntimeMS: 40, NegotiateMS: 9}, {Bare: true, TotalMS: 100, DowntimeMS: 30}}
 	got := Summarize(trials, timings).Figures()
 	for name, want := range map[string]float64{
 		"lab_faults": 6, "lab_double_runs": 2, "lab_lost_vms": 1, "lab_leaked_leases": 2, "lab_unsettled": 1, "settle_s_max": 2,
-		"bare_faults": 1, "bare_double_runs": 1, "migrate_time_ratio": 1.1, "paused_blackout_ms": 40, "plain_blackout_ms": 30, "negotiate_ms": 9,
+		"lab_missed_phases": 1,
+		"bare_faults":       1, "bare_double_runs": 1, "migrate_time_ratio": 1.1, "paused_blackout_ms": 40, "plain_blackout_ms": 30, "negotiate_ms": 9,
 	} {
 		if math.Abs(got[name]-want) > 1e-9 {
 			t.Errorf("%s: %v, want %v", name, got[name], want)

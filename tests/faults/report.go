@@ -52,7 +52,14 @@ func Summarize(trials []Result, timings []Timing) Summary {
 	return s
 }
 
+// isCounted is false for a harmless trial whose migration was refused or ended before its phase.
+func (r *Result) isCounted() bool { return r.Hit || r.Failed() }
+
 func (s *Summary) addTrial(r *Result) {
+	if !r.isCounted() {
+		s.Missed++
+		return
+	}
 	if r.Bare {
 		s.BareFinish.addTrial(r)
 		s.BareFaults++
@@ -63,7 +70,6 @@ func (s *Summary) addTrial(r *Result) {
 	}
 	s.Finish.addTrial(r)
 	s.Faults++
-	s.Missed += boolToInt(!r.Hit)
 	s.DoubleRuns += boolToInt(r.RanTwice())
 	s.LostVMs += boolToInt(r.Lost)
 	s.Died += boolToInt(r.Died)
@@ -133,7 +139,7 @@ func WriteTable(w io.Writer, trials []Result) {
 			for _, p := range append(Phases(), Finish) {
 				var group []Result
 				for _, r := range trials {
-					if r.Bare == bare && r.Fault == f && r.Phase == p {
+					if r.Bare == bare && r.Fault == f && r.Phase == p && r.isCounted() {
 						group = append(group, r)
 					}
 				}
