@@ -64,7 +64,7 @@ func (r *Runner) splitDowntime(m *migration, suspended, resumed time.Time) (Down
 	if recorded.Before(suspended) || told.Before(recorded) {
 		return Downtime{}, errors.New("the logs of the agents do not contain the end of this migration")
 	}
-	if complete.After(recorded) { // libvirt has waited for a viewer
+	if complete.After(recorded) { // the agent does not wait for that line
 		complete = recorded
 	}
 	return newDowntime(suspended, complete, recorded, told, resumed), nil
@@ -102,8 +102,8 @@ func WriteDowntimeTable(w io.Writer, timings []Timing) {
 		name   string
 		figure func(Downtime) float64
 	}{
-		{"the last pages are copied", func(b Downtime) float64 { return b.FinishMS }},
-		{"QEMU ends at the source, and the agent there records that", func(b Downtime) float64 { return b.StopMS }},
+		{"the last pages are copied, and libvirt confirms the migration", func(b Downtime) float64 { return b.FinishMS }},
+		{"the source's agent records that", func(b Downtime) float64 { return b.StopMS }},
 		{"the destination's agent learns and records it", func(b Downtime) float64 { return b.NotifyMS }},
 		{"libvirt starts the VM at the destination", func(b Downtime) float64 { return b.ResumeMS }},
 	} {

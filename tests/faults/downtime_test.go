@@ -39,7 +39,7 @@ func TestWriteDowntimeTable(t *testing.T) {
 	var out strings.Builder
 	WriteDowntimeTable(&out, []Timing{{Bare: true}, {Parts: parts}})
 	if got := out.String(); !strings.Contains(got, "median of 1") ||
-		!strings.Contains(got, "| QEMU ends at the source, and the agent there records that | 25.0 |") {
+		!strings.Contains(got, "| the source's agent records that | 25.0 |") {
 		t.Errorf("table %s", got)
 	}
 	out.Reset()
