@@ -18,8 +18,8 @@ const (
 )
 
 // TestSleepOnDebian follows docs/guide/power.md on three hosts. The third empties itself and switches itself off. When
-// a job of its former guest is foreseen, it is woken by a real packet and takes that guest back. The job is only in the
-// guest's past, because KVM on an emulated processor often kills a guest that is really busy.
+// a job of its former guest is reserved, it is woken by a real packet and takes that guest back. A forecast would not reverse so
+// recent a migration, and KVM on an emulated processor often kills a guest that is really busy.
 func TestSleepOnDebian(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Bookworm, machines.Bookworm)
@@ -63,10 +63,7 @@ func TestSleepOnDebian(t *testing.T) {
 		t.Errorf("%s has %+v, %v", home.Name(), s.Mesh, err)
 	}
 
-	if err := home.WriteFile(t.Context(), "/root/demand.csv", describeHistory(time.Now().Add(15*time.Minute))); err != nil {
-		t.Fatal(err)
-	}
-	run(t, home, "headroom import demand.csv")
+	run(t, home, "headroom reserve job --vm batch --cores 0.95 --for 4h")
 	awaitWake(t, sleepingHost) // the packet is sent again every 30 seconds
 	waitFor(t, home, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
 	checkRunsOnce(t, "batch", sleepingHost, home)
