@@ -31,3 +31,24 @@ func TestReleasedOwnMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestReleasedArrivals(t *testing.T) {
+	record := func(t *testing.T, journal *historytest.Journal) {
+		synctest.Test(t, func(t *testing.T) {
+			gate := boot(t, journal, "1")
+			gate.NoteArrival("web")
+
+			if err := gate.arrivals.Flush(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+
+	promised.ForEachJournal(t, "arrivals.json", record, func(t *testing.T, journal *historytest.Journal) {
+		want := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC) // when virtual time begins
+		got := boot(t, journal, "1").FindArrival("web")
+		if !got.Equal(want) {
+			t.Errorf("the VM has arrived at %v, want %v", got, want)
+		}
+	})
+}
