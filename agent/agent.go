@@ -44,6 +44,7 @@ import (
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/internal/thishost/admission"
+	"headroom/agent/internal/thishost/allocation"
 	"headroom/agent/internal/thishost/copygrowth"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
@@ -128,6 +129,7 @@ type Agent struct {
 	shutdown       *shutdown.Judge
 	accepted       *accepted.Findings
 	gate           *admission.Gate
+	allocation     *allocation.Ledger
 	health         *health.Monitor
 	notifier       *notify.Notifier
 	storage        *storagespace.Watcher
@@ -209,6 +211,9 @@ func New(o Options) (*Agent, error) {
 	if err := errors.Join(errDecisions, errMigrations, errCommands, errHosts, a.openMode(), a.openGate(), a.openAccepted(), a.openHealth()); err != nil {
 		return nil, err
 	}
+	if err := a.openAllocation(); err != nil {
+		return nil, err
+	}
 	if a.mirror, err = a.newMirror(); err != nil {
 		return nil, err
 	}
@@ -274,6 +279,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("capacity and maintenance", a.runServices)
 	a.advisor.Serve()
 	run("admission", a.runGate)
+	run("allocation", a.runAllocation)
 	run("health", a.health.Run)
 	run("notifications", a.notifier.Run)
 	run("power", a.power.Run)

@@ -112,9 +112,13 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 		c.brokenRules = c.findBrokenRules(ctx)
 	}
 	c.checks++
-	found := slices.Concat(c.brokenRules, c.findContention(now), findLowMemory(now), c.findBlockedRelief(now), c.findProtectionGaps(),
+	contention := c.findContention(now)
+	found := slices.Concat(c.brokenRules, contention, findLowMemory(now), c.findBlockedRelief(now), c.findProtectionGaps(),
 		c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs(), health.FindLowLocalPools(a.describeStorage()))
 	found = append(found, c.findHungVMs(now)...)
+	if len(contention) > 0 {
+		found = append(found, c.findReliefAboveCeiling(now)...)
+	}
 	found = append(found, a.notifier.FindProblems()...)
 	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
 		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))

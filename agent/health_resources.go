@@ -135,6 +135,20 @@ func (c *hostChecker) findBlockedRelief(now *view.View) (found findings) {
 	return found
 }
 
+// findReliefAboveCeiling warns if only an automatic ceiling keeps a VM on this host. Where the guests fit by
+// allocation, a warning would urge the operator to begin overcommitting, so only the decision names the setting.
+func (c *hostChecker) findReliefAboveCeiling(now *view.View) (found findings) {
+	latest := c.a.decisions.Latest()
+	if len(latest) == 0 || !now.Host.HasNoCeiling || now.Host.OperatorRatio() <= 1 {
+		return nil
+	}
+
+	if obstacle := latest[0].Decision.Ceiling; obstacle != nil {
+		found.add(health.OvercommitTooLow, obstacle.Describe())
+	}
+	return found
+}
+
 // foreseeMemory returns the demand of some VMs within memoryWarningTime, and the movable one that needs most.
 func foreseeMemory(list []planner.VM) (sum planner.MiB, largest *planner.VM) {
 	most := planner.MiB(0)

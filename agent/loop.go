@@ -32,6 +32,8 @@ type loop struct {
 	hasInventory bool
 	memoryFloor  admission.MemoryFloor
 	young        youngLoad
+	// operatorMemory is what the operator has allocated on this host.
+	operatorMemory planner.MiB
 
 	state        planner.State
 	learned      planner.Learned
@@ -123,6 +125,7 @@ func (l *loop) applyInventory(inv inventory) {
 	if inv.err == nil {
 		l.hasInventory = true
 		l.vms.SetDomains(inv.domains, inv.memory)
+		l.observeAllocation()
 	}
 	l.vms.SetStoragePools(listLocations(inv.pools))
 	l.vms.SetSharedStorages(l.a.updateSharedStates(inv.pools))

@@ -86,6 +86,9 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	if operator != "" {
 		cause = records.CauseOperator
 	}
+	if err := a.allocation.NoteDeparture(&vm); err != nil {
+		return fmt.Errorf("start the migration of %s: %w", vm.Name, err)
+	}
 	a.migrations.Expect(vm, d, cause)
 	if err := a.driver.Start(ctx, migration); err != nil {
 		a.migrations.CancelExpected(vm.ID)
@@ -213,6 +216,8 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	if u.Role != migration.RoleSource {
 		if u.Closed {
 			a.endArrival(u)
+		} else if err := a.allocation.NoteArrival(u.VM); err != nil {
+			a.log.Warn("after a restart, an arriving guest may count as the operator's", "vm", m.VMName, "err", err)
 		}
 		return
 	}
@@ -223,6 +228,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	if u.Done != nil && u.Done.Outcome == negotiate.OutcomeMoved && !u.Done.MovedBack {
 		a.handovers.add(u.VM, nil)
 		a.returner.NoteDeparture(u.VM)
+		a.allocation.NoteLeft(u.VM)
 	}
 	a.cluster.AnnounceMigration(u, m.Migration)
 	select {

@@ -126,6 +126,8 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 		CoreSpeed:        l.inventory.host.CPU.Speed,
 		MemoryOvercommit: cfg.MemoryOvercommit,
 		HasNoCeiling:     !a.config().HasMemoryCeiling(),
+		OperatorMemory:   l.operatorMemory,
+		InstalledMemory:  l.findInstalledMemory(list),
 		MergedMemory:     planner.MiB(l.inventory.host.Memory.MergedMiB),
 	}
 	if m := a.opts.Mesh; m != nil {

@@ -41,6 +41,8 @@ type candidate struct {
 	to        HostID // the only host that it may go to; empty: any
 	// followsApproved is true if an operator has approved the migration of its whole affinity group.
 	followsApproved bool
+	// followsShortage is Follower.EndsShortage.
+	followsShortage bool
 	// step is its part of the plan of a drain, and rank its place in the order in which the VMs leave.
 	step DrainStep
 	rank int

@@ -147,6 +147,8 @@ type Follower struct {
 	IsApproved bool `json:"is_approved,omitempty"`
 	// CopiesDisks is true if that approval includes the local disks.
 	CopiesDisks bool `json:"copies_disks,omitempty"`
+	// EndsShortage is true if the group leaves because the host runs out of memory. No automatic ceiling then splits it.
+	EndsShortage bool `json:"ends_shortage,omitempty"`
 }
 
 // isObsolete reports whether a follower has left the host, or the migration of its leader has failed.
@@ -204,6 +206,7 @@ func (r *Round) assignDuty(c *candidate) {
 				c.duty, c.to = CauseFollow, f.To
 				c.followsApproved = f.IsApproved
 				c.needsConsent = f.CopiesDisks
+				c.followsShortage = f.EndsShortage
 				return
 			}
 		}

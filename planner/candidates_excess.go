@@ -9,11 +9,11 @@ import (
 
 // A host has an excess if it has allocated more memory than it has, or than its ceiling allows. Without a ceiling:
 //
-//   - Relief may raise the excess of two hosts, but only if one of them has some already.
+//   - Relief may raise the excess of two hosts, up to the automatic ceiling of offer_ceiling.go.
 //   - Load balancing never raises it.
 //   - A VM leaves for the sake of an excess only if it fits its destination by allocation, and causes no contention.
 //
-// So no optional migration creates the first excess, an avoidable one ends, and no VM goes back and forth.
+// So no optional migration creates the first excess of a site, an avoidable one ends, and no VM goes back and forth.
 
 // excessGiB is the price of each GiB of an excess, under any strategy. It outweighs the copy of a large VM over a slow link.
 const excessGiB CoreSeconds = 500
@@ -89,13 +89,39 @@ func (s *source) raisesExcess(c *candidate, there *HostUse) bool {
 	return s.h.HasNoCeiling && there.findAddedExcess(c.use.Memory) > s.excess
 }
 
-// addOvercommit sets the scope of a migration that no drain has caused. A host with a ratio of 1 creates no excess elsewhere.
-func (s *source) addOvercommit(n *Need) {
-	n.Overcommit = OvercommitIfExisting
-	if s.h.HasNoCeiling && s.excess > 0 || s.h.MemoryOvercommit > 1 && s.use.Allocated > s.h.Capacity.Memory {
-		n.Overcommit = OvercommitAnywhere
-	}
+// addOvercommit sets the scope of a migration that no drain has caused.
+func (s *source) addOvercommit(n *Need, c *candidate) {
+	n.OperatorRatio = s.findConsentedRatio()
 	n.RelievesMemory = s.total.Total > float64(s.p.Price()) && s.total.MainResource() == risk.Memory
+
+	n.Overcommit = OvercommitToCeiling
+	if c.followsShortage || s.endsShortage(c) {
+		n.Overcommit = OvercommitAnywhere
+		n.RelievesMemory = true
+	}
+}
+
+// findConsentedRatio returns Need.OperatorRatio. A host with a ratio of 1 creates no excess elsewhere.
+func (s *source) findConsentedRatio() float64 {
+	switch {
+	case s.h.HasNoCeiling:
+		return s.h.OperatorRatio()
+	case s.isOvercommittedBySetting():
+		return s.h.MemoryOvercommit
+	}
+	return 0
+}
+
+func (s *source) isOvercommittedBySetting() bool {
+	return s.h.MemoryOvercommit > 1 && s.use.Allocated > s.h.Capacity.Memory
+}
+
+// endsShortage reports whether an overcommitted host runs out of memory, and that alone is worth the migration.
+// The host may lack CPU even more.
+func (s *source) endsShortage(c *candidate) bool {
+	isOvercommitted := s.h.HasNoCeiling && s.excess > 0 || s.isOvercommittedBySetting()
+	saved := CoreSeconds(c.saved.Parts[risk.Memory])
+	return isOvercommitted && saved > max(s.p.Price(), c.Evaluation.Cost.Total)
 }
 
 func (s *source) describeExcess() string {

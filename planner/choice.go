@@ -189,6 +189,7 @@ func (s *search) conclude() Conclusion {
 		for _, vm := range c.vms[1:] {
 			follower := Follower{VM: vm.ID, Leader: c.VM, To: out.Decision.To, Until: s.now.Add(followTime), IsApproved: s.isAttended}
 			follower.CopiesDisks = c.needsConsent
+			follower.EndsShortage = d.Need.Overcommit == OvercommitAnywhere
 			follower.IsApproved = follower.IsApproved || c.followsApproved
 			learnt.followers = append(learnt.followers, follower)
 			out.Destinations = out.Destinations[:1] // they must know where to
@@ -224,6 +225,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	} else if d.Cause == CauseContention {
 		d.Reason = cmp.Or(s.describeOversize(d.VM), d.Reason)
 	}
+	s.recordCeilingObstacle(d)
 	learnt.askedForCapacity = s.askForCapacity()
 	learnt.unprobed = s.advanceSweep()
 	isSweeping := len(learnt.unprobed) > 0

@@ -32,6 +32,8 @@ type Evaluation struct {
 	// its usable cores. MemoryAfter is the memory that stays free there.
 	DestP90     float64 `json:"dest_p90_after"`
 	MemoryAfter MiB     `json:"memory_after_mib"`
+	// WorstCase is the memory that the destination would lack if all its guests used their full size; 0: the move adds no excess.
+	WorstCase MiB `json:"worst_case_mib,omitempty"`
 	// RoomGain is the part of Gain that comes from making room for another VM.
 	RoomGain CoreSeconds `json:"room_gain_core_s,omitempty"`
 	// MemoryGain is the part of Gain that is for memory which the source has allocated and does not have.
@@ -258,6 +260,7 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 		e.Destination = ExpectedContention{Without: CoreSeconds(dst.total.Total), With: CoreSeconds(dst.total.Total + added.Total)}
 		cpu, _ := c.vms[0].requiredCPU()
 		e.DestP90, e.MemoryAfter = p90ShareAfter(dst.Offer, &cpu), dst.MemoryFree-c.memory
+		e.WorstCase = dst.Use.findWorstCase(c.use.Memory)
 		s.weighExcess(&e, c, dst, added)
 		needsGain = c.duty == "" && !c.joinsCompanion(dst.Offer)
 		if needsGain {
@@ -326,7 +329,7 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	n := nearNeedOf(vm, s.h)
 	if !s.h.Draining {
-		s.addOvercommit(&n)
+		s.addOvercommit(&n, c)
 	}
 	n.SourceLoad = s.shares[risk.CPU]
 	n.SourceDiskLoad = max(n.SourceDiskLoad, s.shares[risk.Disk])

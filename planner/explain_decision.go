@@ -155,6 +155,8 @@ type Decision struct {
 
 	// StaysUnbalanced is true, with ActionStay, if the host is too full, and Reason says why no VM leaves.
 	StaysUnbalanced bool `json:"stays_unbalanced,omitempty"`
+	// Ceiling is set, with ActionStuck, if an automatic ceiling of memory keeps a VM from leaving.
+	Ceiling *CeilingObstacle `json:"ceiling,omitempty"`
 	// Considered are the evaluated VMs, the best first. Omitted counts those that
 	// are not listed.
 	Considered []ConsideredVM `json:"considered,omitempty"`
@@ -224,6 +226,7 @@ func (d Decision) withAnswers(e *Evaluation, refused []RefusedDestination, p *Po
 		chosen := *e
 		chosen.ContentionAt = d.ContentionAt
 		d.To, d.Evaluation = e.To, &chosen
+		d.Reason += prefixed("; ", e.DescribeWorstCase())
 		d.Counterfactual, d.CounterfactualContention = describeStaying(&d, e)
 	default:
 		d.setAction(ActionStuck, "%s should leave, but no probed host can take it", d.vmLabel())

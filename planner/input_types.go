@@ -255,6 +255,8 @@ type Need struct {
 	// Occupied is VM.MemoryNeed, and stands for Mem in a need without forecasts; 0: the VM may occupy all its memory.
 	Occupied   MiB             `json:"occupied_mib,omitempty"`
 	Overcommit OvercommitScope `json:"overcommit,omitempty"`
+	// OperatorRatio is how far the operator has overcommitted the source, or has allowed it; up to 1: not at all.
+	OperatorRatio float64 `json:"operator_ratio,omitempty"`
 	// RelievesMemory is true if the source runs out of memory.
 	RelievesMemory bool `json:"relieves_memory,omitempty"`
 	// Method is how the guest migrates. With MethodOffline, Memory and CPU are 0.
@@ -387,6 +389,10 @@ type Host struct {
 	MemoryOvercommit float64 `json:"memory_overcommit,omitempty"`
 	// HasNoCeiling is true if no operator has set MemoryOvercommit. Need.Overcommit then decides.
 	HasNoCeiling bool `json:"has_no_ceiling,omitempty"`
+	// OperatorMemory is what the operator has allocated on this host, apart from headroom's migrations. InstalledMemory
+	// is Capacity.Memory before the host's own use is deducted.
+	OperatorMemory  MiB `json:"operator_memory_mib,omitempty"`
+	InstalledMemory MiB `json:"installed_memory_mib,omitempty"`
 	// BalloonTarget is the guests' use of memory from which the host's manager inflates balloons; 0: it does not.
 	BalloonTarget MiB `json:"balloon_target_mib,omitempty"`
 	// MergedMemory is what KSM saves. Each VM's demand for memory has its merged pages in full, so

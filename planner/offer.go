@@ -41,6 +41,8 @@ type Offer struct {
 	// CoreSpeed is that of the cores in which Usable, CPU and Far are, as Host.CoreSpeed.
 	CoreSpeed  float64 `json:"core_speed,omitempty"`
 	MemoryFree MiB     `json:"memory_free_mib"`
+	// MemoryFreeAboveCeiling is what MemoryFree would be without the automatic ceiling; 0: that is not what limits it.
+	MemoryFreeAboveCeiling MiB `json:"memory_free_above_ceiling_mib,omitempty"`
 	// OwnCoreSpeed is that of the host's own cores; 0: it is not known, or an older agent.
 	OwnCoreSpeed float64 `json:"own_core_speed,omitempty"`
 	// MergedMemory is as in Host.
@@ -163,6 +165,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		return o
 	}
 	o.MemoryFree, o.TrafficLimits = h.FreeMemoryFor(&need), h.TrafficLimits
+	o.MemoryFreeAboveCeiling = h.findFreeAboveCeiling(&need)
 	o.Refusals = append(o.Refusals, h.memoryRefusals(&need)...)
 	o.OwnCoreSpeed, o.Thresholds, o.DiskCopySpeed = h.CoreSpeed, h.Thresholds, h.DiskCopySpeed
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory

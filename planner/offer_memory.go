@@ -3,7 +3,6 @@ package planner
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -14,12 +13,14 @@ import (
 // OvercommitScope says where a guest may be admitted beyond the memory of a host that has no ceiling.
 type OvercommitScope string
 
-// The scopes. An older agent always sends OvercommitNowhere.
+// The scopes. Releases before 0.8.0 always send OvercommitNowhere, and every release takes an unknown scope for it.
 const (
 	OvercommitNowhere OvercommitScope = ""
-	// OvercommitIfExisting is for an optional migration from a host that is not overcommitted.
+	// OvercommitToCeiling is for an automatic migration: see offer_ceiling.go.
+	OvercommitToCeiling OvercommitScope = "ceiling"
+	// OvercommitIfExisting is what release 0.8.0 sends for that. A destination of that release applies no ceiling to it.
 	OvercommitIfExisting OvercommitScope = "existing"
-	// OvercommitAnywhere needs an operator's consent, a failover, or a source that is overcommitted itself.
+	// OvercommitAnywhere needs an operator's consent, a failover, or a source that runs out of memory.
 	OvercommitAnywhere OvercommitScope = "anywhere"
 )
 
@@ -111,9 +112,8 @@ func (h *Host) sumMemoryFor(need *Need) memoryLedger {
 		return left
 	}
 
-	isInScope := need.Overcommit == OvercommitAnywhere || need.Overcommit == OvercommitIfExisting && h.excessMemory() > 0
-	if h.HasNoCeiling && isInScope {
-		left.unallocated = MiB(math.Inf(1))
+	if h.HasNoCeiling {
+		left.unallocated += h.findAutomaticCeiling(need) - h.usableCapacity().Memory
 	}
 	if need.RelievesMemory && !need.Drain {
 		left.unneeded += h.sumIdleNeeds()
@@ -165,6 +165,8 @@ func (h *Host) memoryRefusals(need *Need) []Refusal {
 	refusal := refuseMemory(need, left.findFree())
 	switch {
 	case need.HugePageKiB > 0:
+	case need.Memory <= h.findFreeAboveCeiling(need):
+		refusal.Text += "; it fits at measured use, but more overcommit than the operator has made needs planner.memory_overcommit"
 	case h.HasNoCeiling && need.Memory <= left.unneeded:
 		refusal.Text += fmt.Sprintf("; it fits at measured use, which needs --overcommit: the host would lack %.1f GiB if all its guests used their full size",
 			(need.Memory-left.unallocated)/1024)

@@ -23,6 +23,11 @@ type MemoryUse struct {
 	Overcommit float64 `json:"overcommit"`
 	// HasNoCeiling is true if planner.memory_overcommit is unset.
 	HasNoCeiling bool `json:"has_no_ceiling,omitempty"`
+	// OperatorMiB is what the operator has allocated on this host, apart from headroom's migrations. Without a ceiling,
+	// its ratio to InstalledMiB limits automatic migrations. Capacity reports and older agents omit it.
+	OperatorMiB *float64 `json:"operator_mib,omitempty"`
+	// InstalledMiB is UsableMiB before the reserve and the host's own use are deducted. It comes with OperatorMiB.
+	InstalledMiB float64 `json:"installed_mib,omitempty"`
 }
 
 // Share returns the share of the usable memory that is allocated. It may exceed 1.

@@ -4199,6 +4199,12 @@ components:
         has_no_ceiling:
           description: has_no_ceiling is true if planner.memory_overcommit is unset.
           type: boolean
+        operator_mib:
+          description: operator_mib is what the operator has allocated on this host, apart from headroom's migrations. Without a ceiling, its ratio to installed_mib limits automatic migrations. Capacity reports and older agents omit it.
+          type: number
+        installed_mib:
+          description: installed_mib is usable_mib before the reserve and the host's own use are deducted. It comes with operator_mib.
+          type: number
       required:
       - usable_mib
       - allocated_mib

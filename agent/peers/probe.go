@@ -81,6 +81,7 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 		need.CPU = planner.ConstantDemand(0)
 		need.Mem, need.Disk, need.Network, need.Far, need.Profile = nil, nil, nil, nil, nil
 	}
+	limitOvercommit(&need)
 	if c.entersZone(&need) {
 		c.claims.add(need)
 	}

@@ -27,5 +27,6 @@ func describeMemory(host *planner.Host) *api.MemoryUse {
 		UsableMiB: math.Round(float64(use.Usable)), AllocatedMiB: float64(use.Allocated),
 		UsedMiB: new(math.Round(float64(used))), NeededMiB: new(math.Round(float64(use.Needed))),
 		Overcommit: max(1, host.MemoryOvercommit), HasNoCeiling: host.HasNoCeiling,
+		OperatorMiB: new(math.Round(float64(host.OperatorMemory))), InstalledMiB: math.Round(float64(host.InstalledMemory)),
 	}
 }

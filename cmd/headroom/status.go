@@ -220,6 +220,9 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 	}
 	cli.WriteRow(w, "CPU demand:", display.DescribeDemand(h)+"; may move VMs away above "+display.Cores(h.HighCores))
 	cli.WriteRow(w, "Memory:", memoryLine(h))
+	if line := overcommitLine(h.MemoryUse); line != "" {
+		cli.WriteRow(w, "Overcommit:", line)
+	}
 	cli.WriteRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
 	if h.Containers > 0 {
 		cli.WriteRow(w, "Containers:", itoa(h.Containers)+" here")
@@ -244,6 +247,16 @@ func memoryLine(h api.Host) string {
 		text += "; the guests may need " + display.Memory(*u.NeededMiB)
 	}
 	return text + "; the kernel reports " + display.Memory(h.MemoryFree) + " available"
+}
+
+// overcommitLine compares the allocation with the operator's own, if either exceeds the host's memory.
+func overcommitLine(u *api.MemoryUse) string {
+	if u == nil || u.OperatorMiB == nil || u.InstalledMiB <= 0 || max(u.AllocatedMiB, *u.OperatorMiB) <= u.InstalledMiB {
+		return ""
+	}
+
+	return fmt.Sprintf("%s of the installed %s are allocated; %s without headroom's migrations",
+		display.Percent(u.AllocatedMiB/u.InstalledMiB), display.Memory(u.InstalledMiB), display.Percent(*u.OperatorMiB/u.InstalledMiB))
 }
 
 func forecastLine(h api.Host) string {

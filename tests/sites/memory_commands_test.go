@@ -24,7 +24,7 @@ func TestMaintainCompletesOnAnOvercommittedSite(t *testing.T) {
 }
 
 func TestPlanRelievesAnOvercommittedSite(t *testing.T) {
-	runGuestSets(t, "advise", 0, halfEmpty(9, 9, 9), func(p *memoryPlay) {
+	runGuestSets(t, "advise", 0, overcommittedTrio, func(p *memoryPlay) {
 		p.Pass(8 * time.Minute)
 
 		plan := p.Hosts[1].AskPlan()

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,8 +44,11 @@ func halfEmpty(counts ...int) (sets []guestSet) {
 	return sets
 }
 
+// overcommittedTrio has 72 GiB allocated on each host, in guests that fit into the margin of the automatic ceiling.
+var overcommittedTrio = slices.Repeat([]guestSet{{count: 18, size: 4, peak: 1.75}}, 3)
+
 func TestOvercommittedSiteIsRelievedWithoutASetting(t *testing.T) {
-	runGuestSets(t, "auto", 0, halfEmpty(9, 9, 9), func(p *memoryPlay) {
+	runGuestSets(t, "auto", 0, overcommittedTrio, func(p *memoryPlay) {
 		p.Pass(8 * time.Minute)
 		relieved := p.sumLostCPU()
 		p.Pass(10 * time.Minute)

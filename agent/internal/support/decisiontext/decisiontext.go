@@ -46,8 +46,17 @@ func OfDecision(d *planner.Decision, to string) string {
 	return fmt.Sprintf("No migration: %s.", describeLoad(d))
 }
 
-// OfCause returns why the VM of a decision should migrate, as a clause.
+// OfCause returns why the VM of a decision should migrate, as a clause. If the migration overcommits memory,
+// a second clause states the worst case.
 func OfCause(d *planner.Decision) string {
+	worstCase := d.Evaluation.DescribeWorstCase()
+	if worstCase == "" {
+		return describeCause(d)
+	}
+	return describeCause(d) + "; " + worstCase
+}
+
+func describeCause(d *planner.Decision) string {
 	host, in := nameHost(d), &d.Inputs
 	switch d.MigrationCause() {
 	case planner.CauseDrain:

@@ -1,0 +1,44 @@
+package allocation
+
+import (
+	"slices"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/records"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// IsNew reports whether the journal had no ledger, as after an upgrade from release 0.8.0.
+func (l *Ledger) IsNew() bool { return len(l.guests.Load())+len(l.peaks.Load()) == 0 }
+
+// AdoptMigrations fills a new ledger from the host's earlier migrations, the newest first. Otherwise an excess that
+// headroom has made before would count as the operator's. The records have no sizes, so a guest that is away
+// counts only once it has returned.
+func (l *Ledger) AdoptMigrations(earlier []api.Migration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.editGuests(func(all migratedGuests) {
+		for _, m := range slices.Backward(earlier) {
+			all.replayMigration(&m)
+		}
+	})
+}
+
+func (all migratedGuests) replayMigration(m *api.Migration) {
+	id := planner.VMID(m.VM)
+	hasArrived := m.Outcome == string(negotiate.DestOwned)
+	hasLeft := departures.HasMoved(m) && !m.MovedBack
+	isByOthers := m.Cause == records.CauseOther || m.Cause == records.CauseManager
+
+	switch {
+	case hasArrived && all[id].IsAway, hasLeft && (isByOthers || all.findShare(id) == 0):
+		delete(all, id)
+	case hasArrived:
+		all.put(id, migratedGuest{})
+	case hasLeft:
+		all.sendAway(id, 0, false)
+	}
+}

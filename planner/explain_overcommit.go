@@ -1,0 +1,82 @@
+package planner
+
+import (
+	"fmt"
+	"math"
+	"slices"
+)
+
+// advisedRatioSteps is how many advised values of planner.memory_overcommit lie between two whole numbers.
+const advisedRatioSteps = 20
+
+// CeilingObstacle is a migration that would be worth its cost, and that only the automatic ceiling of its destination forbids.
+type CeilingObstacle struct {
+	VM   string `json:"vm_name"`
+	Host string `json:"host_name"`
+	// Share is how much of its usable memory that host would have allocated.
+	Share float64 `json:"memory_share"`
+	// Ratio is a value of planner.memory_overcommit that allows the migration, and that no probed host exceeds.
+	Ratio float64 `json:"memory_overcommit"`
+}
+
+// Describe says what keeps the VM, and which setting would let it leave.
+func (c *CeilingObstacle) Describe() string {
+	return fmt.Sprintf("%s should leave, but %s would have %.0f %% of its memory allocated, which is more overcommit than the operator has made; "+
+		"planner.memory_overcommit = %.2f allows that", c.VM, c.Host, 100*c.Share, c.Ratio)
+}
+
+// recordCeilingObstacle explains a decision that is stuck at an automatic ceiling.
+func (s *search) recordCeilingObstacle(d *Decision) {
+	if d.Action != ActionStuck {
+		return
+	}
+
+	d.Ceiling = s.findCeilingObstacle()
+	if d.Ceiling != nil {
+		d.Reason = d.Ceiling.Describe()
+	}
+}
+
+// findCeilingObstacle returns the best of the migrations that only an automatic ceiling forbids; nil: there is none.
+func (s *search) findCeilingObstacle() *CeilingObstacle {
+	i := slices.IndexFunc(s.options, option.isBlockedByCeiling)
+	if i < 0 {
+		return nil
+	}
+
+	best := &s.options[i]
+	share := shareOf(best.dst.Use.Allocated+best.c.use.Memory, best.dst.Use.Usable)
+
+	highest := max(share, s.use.MemoryShare())
+	for _, other := range s.options {
+		if other.dst.Use.isValid() {
+			highest = max(highest, other.dst.Use.MemoryShare())
+		}
+	}
+
+	return &CeilingObstacle{VM: best.c.vms[0].displayName(), Host: s.hostName(best.To), Share: share,
+		Ratio: math.Ceil(highest*advisedRatioSteps) / advisedRatioSteps}
+}
+
+func (o option) isBlockedByCeiling() bool {
+	isOther := func(r Refusal) bool { return r.Kind != RefuseMemory }
+	fitsByNeed := o.c.use.Memory > 0 && o.c.use.Memory <= o.dst.MemoryFreeAboveCeiling
+	return fitsByNeed && !o.Allowed() && !slices.ContainsFunc(o.Refusals, isOther) && o.dst.Use.isValid()
+}
+
+// findWorstCase returns Evaluation.WorstCase for a host that gets more memory allocated.
+func (u *HostUse) findWorstCase(more MiB) MiB {
+	if u.findAddedExcess(more) == 0 {
+		return 0
+	}
+	return u.Allocated + more - u.Usable
+}
+
+// DescribeWorstCase returns a clause about the memory that the migration overcommits; empty: it overcommits none.
+func (e *Evaluation) DescribeWorstCase() string {
+	if e == nil || e.WorstCase <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("if all guests of the destination then used their full size, it would lack %.1f GiB, and the kernel could kill a VM",
+		max(0.1, e.WorstCase/1024))
+}

@@ -1,0 +1,52 @@
+package planner
+
+import "math"
+
+// Without planner.memory_overcommit, a host has an automatic ceiling for the migrations that no operator has asked
+// for. It follows what operators have allocated, and nothing that headroom does raises it:
+//
+//   - A host that its operator has not overcommitted may rise to the operator's ratio of the source.
+//   - An overcommitted host may rise to the higher of both ratios, plus ceilingMargin.
+//
+// Forbidding the first excess of a host would gather the excess on the others. Without the margin, equally
+// overcommitted hosts could not relieve each other.
+
+// ceilingMargin is a share of the host's memory.
+const ceilingMargin = 0.1
+
+// OperatorRatio returns OperatorMemory as a share of InstalledMemory.
+func (h *Host) OperatorRatio() float64 { return shareOf(h.OperatorMemory, h.InstalledMemory) }
+
+// findAutomaticCeiling returns how much memory a host without a ceiling may have allocated with the guest of a need.
+func (h *Host) findAutomaticCeiling(need *Need) MiB {
+	usable := h.usableCapacity().Memory
+	switch {
+	case need.Overcommit == OvercommitAnywhere:
+		return MiB(math.Inf(1))
+	case !need.followsAutomaticCeiling(), h.InstalledMemory <= 0: // a plan may have a host of release 0.8.0
+		return usable
+	}
+
+	// The source's ratio applies to what this host's own work leaves, which may be a much smaller share than there.
+	ceiling := usable
+	if sourceRatio := finiteOrZero(need.OperatorRatio); sourceRatio > 1 {
+		ceiling = h.Capacity.Memory * MiB(sourceRatio)
+	}
+	if h.OperatorRatio() > 1 {
+		ceiling = max(ceiling, h.OperatorMemory) + ceilingMargin*h.Capacity.Memory
+	}
+	return ceiling
+}
+
+func (n *Need) followsAutomaticCeiling() bool {
+	return n.Overcommit == OvercommitToCeiling || n.Overcommit == OvercommitIfExisting
+}
+
+// findFreeAboveCeiling returns Offer.MemoryFreeAboveCeiling.
+func (h *Host) findFreeAboveCeiling(need *Need) MiB {
+	left := h.sumMemoryFor(need)
+	if !h.HasNoCeiling || !need.followsAutomaticCeiling() || left.unneeded <= left.unallocated {
+		return 0
+	}
+	return max(0, left.unneeded)
+}
