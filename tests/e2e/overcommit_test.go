@@ -2,18 +2,28 @@ package e2e
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
+	"headroom/tests/lab/wire"
 )
 
 // ageProcessesScript adds two days to a host's uptime, because a VM counts with its full size on its first day.
 const ageProcessesScript = `awk '{ printf "%d %d\n", $1 + 2*86400, $2 }' /proc/uptime >/run/uptime
 chmod 644 /run/uptime
 mount --bind /run/uptime /proc/uptime`
+
+func ageProcesses(t *testing.T, c *cluster.Cluster) {
+	for i := range c.Nodes {
+		if _, err := c.Lab.Host(i).Exec(t.Context(), "sh", "-ec", ageProcessesScript); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
 
 // Each host has 4,000 MiB, and nearly empty VMs of over 4,000 MiB together. The planner has its default settings.
 func TestOvercommittedHostIsRelieved(t *testing.T) {
@@ -26,11 +36,7 @@ func TestOvercommittedHostIsRelieved(t *testing.T) {
 		lab.VMOptions{Name: "busy1", Demand: "constant:0.33", Memory: 1024},
 		lab.VMOptions{Name: "busy2", Demand: "constant:0.33", Memory: 1024})
 
-	for i := range c.Nodes {
-		if _, err := c.Lab.Host(i).Exec(t.Context(), "sh", "-ec", ageProcessesScript); err != nil {
-			t.Fatal(err)
-		}
-	}
+	ageProcesses(t, c)
 	startAgents(t, c, "auto", cluster.StorageSettings())
 
 	source := c.Nodes[0]
@@ -42,5 +48,51 @@ func TestOvercommittedHostIsRelieved(t *testing.T) {
 	waitFor(t, 4*time.Minute, "a busy VM has left", func() bool {
 		list, _ := source.Client.Migrations(t.Context(), api.Query{Limit: 10})
 		return slices.ContainsFunc(list, func(m api.Migration) bool { return m.Outcome == "moved" && m.To == "h1" && m.VMName != "idle3" })
+	})
+}
+
+// h1 has allocated 1,900 of its 3,000 MiB, so its guest can never run out. h0 has allocated 3,030, and lacks only CPU.
+func TestReliefKillsNoGuestOfAHostThatFitted(t *testing.T) {
+	filled := strings.NewReplacer("<os>", "<memoryBacking><allocation mode='immediate'/></memoryBacking><os>")
+	pinned := strings.NewReplacer("<os>", "<metadata><h:vm xmlns:h='urn:headroom:1'><h:policy pin='here'/></h:vm></metadata><os>")
+
+	c := newSmallHosts(t, 0.4, 3000, 3000)
+	createVMs(t, c, 1, lab.VMOptions{Name: "db", Demand: "constant:0.01", Memory: 1900, Address: "192.0.2.11", TakesLoads: true})
+	createVMs(t, c, 0,
+		lab.VMOptions{Name: "idle", Demand: "constant:0.01", Memory: 430},
+		lab.VMOptions{Name: "busy1", Demand: "constant:0.25", Memory: 1300, Change: filled},
+		lab.VMOptions{Name: "busy2", Demand: "constant:0.25", Memory: 1300, Change: pinned})
+	ageProcesses(t, c)
+	startAgents(t, c, "auto", cluster.StorageSettings())
+
+	source := c.Nodes[0]
+	waitFor(t, 4*time.Minute, "the ceiling has kept busy1 on h0, or it has left", func() bool {
+		hosts, _ := c.Lab.HostsRunning("busy1")
+		health, _ := source.Headroom(t.Context(), "health")
+		return len(hosts) == 1 && hosts[0] != c.Lab.Host(0) || strings.Contains(health, "busy1 should leave, but h1 would have")
+	})
+	for _, command := range []string{"health", "status", "plan", "migrations"} {
+		t.Log(source.Headroom(t.Context(), command))
+	}
+
+	db, err := c.Lab.VM("db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const growthTime = 58 * time.Second // for 1,740 MiB, which is within the guest's size
+	err = c.Lab.StartLoad(t.Context(), db, wire.Load{Operation: wire.GrowMemory, From: 30, To: 30, Hold: growthTime, IsTimed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	waitFor(t, 5*time.Minute, "db has filled its memory", func() bool {
+		for _, name := range []string{"db", "busy1", "busy2"} {
+			if hosts, err := c.Lab.HostsRunning(name); err == nil && len(hosts) == 0 {
+				t.Fatalf("the kernel has killed %s", name)
+			}
+		}
+
+		list, _ := c.Nodes[1].Client.VMs(t.Context())
+		return slices.ContainsFunc(list, func(vm api.VM) bool { return vm.Name == "db" && vm.RSSMiB != nil && *vm.RSSMiB > 1750 })
 	})
 }

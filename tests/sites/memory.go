@@ -43,10 +43,11 @@ type MemoryResult struct {
 // memoryPlay is a MemorySite that runs.
 type memoryPlay struct {
 	*Site
-	spec   MemorySite
-	guests map[string]MemoryGuest
+	spec  MemorySite
+	begun time.Time
 
-	mu     sync.Mutex // guards the fields below
+	mu     sync.Mutex // guards the fields below; the test's goroutine reads guests without it
+	guests map[string]MemoryGuest
 	lacked map[string]float64
 	// hasExceeded is true once a host has allocated more than its memory.
 	hasExceeded bool
@@ -57,7 +58,7 @@ type memoryPlay struct {
 func runMemorySite(t *testing.T, mode string, spec MemorySite, ratio float64, fn func(*memoryPlay)) map[string]float64 {
 	p := &memoryPlay{spec: spec, guests: map[string]MemoryGuest{}, lacked: map[string]float64{}}
 	Run(t, mode, func(site *Site) {
-		p.Site = site
+		p.Site, p.begun = site, time.Now()
 		p.Config.Planner = config.Default().Planner
 		p.Config.Planner.Bandwidth = linkSpeed
 		p.Config.Planner.MemoryOvercommit = max(1, ratio)
@@ -72,8 +73,14 @@ func runMemorySite(t *testing.T, mode string, spec MemorySite, ratio float64, fn
 }
 
 func (p *memoryPlay) startHosts() {
-	own := func(time.Time) hostmodel.Need { return hostmodel.Need{MemoryMiB: memoryOwnGiB * gib} }
 	for i, spec := range p.spec.Hosts {
+		own := func(at time.Time) hostmodel.Need {
+			if p.spec.isOverloaded(i, at.Sub(p.begun)) {
+				return hostmodel.Need{MemoryMiB: (memoryOwnGiB + spec.JobGiB) * gib}
+			}
+			return hostmodel.Need{MemoryMiB: memoryOwnGiB * gib}
+		}
+
 		h := p.AddHostWithoutAgent(HostSpec{Name: fmt.Sprint("hv", i+1), Cores: memoryHostCores, GiB: spec.GiB, Model: &hostmodel.Host{Own: own}})
 		p.startGuests(i, false)
 		h.StartAgent()
@@ -89,7 +96,7 @@ func (p *memoryPlay) startGuests(index int, areBooting bool) {
 	guests := p.spec.Hosts[index].Guests
 	demand := func(age time.Duration) float64 {
 		load := 0.2
-		if index == 0 && age >= memoryCalmTime && age < memoryCalmTime+memoryOverloadTime {
+		if p.spec.isOverloaded(index, age) {
 			load = memoryOverload
 		}
 		return load * memoryHostCores / float64(len(guests))
@@ -99,15 +106,21 @@ func (p *memoryPlay) startGuests(index int, areBooting bool) {
 		if areBooting != (g.FillTime > 0) {
 			continue
 		}
-		g.BootedAt = time.Now()
-		p.guests[g.Name] = g
-
-		need := func(at time.Time) hostmodel.Need { return hostmodel.Need{MemoryMiB: g.findWorkingMiB(at)} }
-		p.Hosts[index].AddVM(VMSpec{Name: g.Name, VCPUs: 8, GiB: g.GiB, Demand: demand, Workload: &hostmodel.Workload{Need: need, Memory: g.GuestMemory}})
+		p.startGuest(p.Hosts[index], g, demand)
 		if !areBooting {
 			p.storeCycles(p.Hosts[index], &g, demand(0))
 		}
 	}
+}
+
+func (p *memoryPlay) startGuest(h *Host, g MemoryGuest, demand func(time.Duration) float64) {
+	g.BootedAt = time.Now()
+	p.mu.Lock()
+	p.guests[g.Name] = g
+	p.mu.Unlock()
+
+	need := func(at time.Time) hostmodel.Need { return hostmodel.Need{MemoryMiB: g.findWorkingMiB(at)} }
+	h.AddVM(VMSpec{Name: g.Name, VCPUs: 8, GiB: g.GiB, Demand: demand, Workload: &hostmodel.Workload{Need: need, Memory: g.GuestMemory}})
 }
 
 // storeCycles gives a guest the history of two cycles.

@@ -22,12 +22,25 @@ type MemorySite struct {
 	Hosts []MemoryHost
 	// Drained is the index of the host that is drained. The first host is overloaded for a while.
 	Drained int
+	// Turn, unless it is 0, overloads each host for that long instead, one after another.
+	Turn time.Duration
+}
+
+// isOverloaded reports whether the guests that began on a host are busy, at an age of the site.
+func (m *MemorySite) isOverloaded(host int, age time.Duration) bool {
+	since := age - memoryCalmTime
+	if m.Turn > 0 {
+		return since >= 0 && int(since/m.Turn) == host
+	}
+	return host == 0 && since >= 0 && since < memoryOverloadTime
 }
 
 // MemoryHost is a host of a MemorySite.
 type MemoryHost struct {
 	GiB    float64
 	Guests []MemoryGuest
+	// JobGiB is what a job of the host itself takes during its overload.
+	JobGiB float64
 }
 
 // MemoryGuest is a VM of a MemorySite. One with a FillTime boots after the agents have started.

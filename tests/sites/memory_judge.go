@@ -41,13 +41,14 @@ func (p *memoryPlay) watchMemory() (stop func()) {
 }
 
 func (p *memoryPlay) noteMemory() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
 	allocated := map[string]float64{}
 	for vm, host := range p.World.Layout() {
 		allocated[host] += p.guests[vm].GiB
 	}
 
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	for i, h := range p.Hosts {
 		p.hasExceeded = p.hasExceeded || allocated[h.Name] > p.spec.Hosts[i].findUsableGiB()
 		lacks := p.World.Resources().Status(h.Name).Memory.SwapUsedMiB / gib
@@ -160,7 +161,7 @@ func (p *memoryPlay) findChanceOfShortage(layout map[string]string) float64 {
 	const draws = 200
 	r := rand.New(rand.NewPCG(p.spec.Seed, 101))
 	homes := p.spec.listHomes()
-	names := slices.Sorted(maps.Keys(homes))
+	names := slices.Sorted(maps.Keys(layout))
 
 	shortages := 0.0
 	for range draws {

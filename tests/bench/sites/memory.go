@@ -23,6 +23,10 @@ type memoryFigures struct {
 	WrongFailover *int     `json:"wrong_n_plus_1"`
 	Prevented     *float64 `json:"overcommitted_prevented_percent"`
 	RefusedDrains *float64 `json:"refused_drains_percent"`
+	// These are from the sites with recurring overloads, with the default settings.
+	Exceeded      *int     `json:"exceeded_ceilings"`
+	RanOut        *float64 `json:"ran_out_percent"`
+	RanOutUnmoved *float64 `json:"ran_out_unmoved_percent"`
 }
 
 // memoryRatios has 0 for the default.
@@ -63,12 +67,17 @@ func (t *memoryTally) addSite(site *sites.MemorySite, r *sites.MemoryResult) {
 	t.relieved += r.RunsOut.Relieved
 	t.drained += r.RunsOut.Drained
 
-	allocated, used := site.FindShares()
-	if allocated >= 1 && allocated <= 1.3 && used >= 0.4 && used <= 0.6 {
+	if isReliefSite(site) {
 		t.reliefSites++
 		t.lostCS += r.LostCS
 		t.unrelievedCS += r.UnrelievedCS
 	}
+}
+
+// isReliefSite reports whether a site is overcommitted, and has the memory for relief.
+func isReliefSite(site *sites.MemorySite) bool {
+	allocated, used := site.FindShares()
+	return allocated >= 1 && allocated <= 1.3 && used >= 0.4 && used <= 0.6
 }
 
 func (t *memoryTally) findPreventedPercent() float64 {
@@ -112,9 +121,14 @@ var memoryRows = []string{
 }
 
 func measureMemory(ctx context.Context, first uint64, count int) (memoryFigures, error) {
+	recurring, operated, err := measureConsent(ctx, first, count)
+	if err != nil {
+		return memoryFigures{}, err
+	}
+
 	results := make([]sites.MemoryResult, 2*count)
 	drawSite := func(i int) *sites.MemorySite { return new(sites.DrawMemorySite(first + uint64(i/2))) }
-	err := playEach(ctx, len(results), func(t *testing.T, i int) {
+	err = playEach(ctx, len(results), func(t *testing.T, i int) {
 		site := drawSite(i)
 		results[i] = sites.PlayMemorySite(t, *site, memoryRatios[i%2])
 
@@ -138,16 +152,20 @@ func measureMemory(ctx context.Context, first uint64, count int) (memoryFigures,
 	}
 	page := report.NewPage("Memory", "Whole agents on simulated hosts in virtual time.", "make bench-sites ARGS='-only memory'")
 	page.ShowSection("Random sites", fmt.Sprintf(memoryMethod, count), table)
+	page.ShowSection("Recurring overloads", consentMethod, formatConsent(&recurring, &operated))
 	if first == 1 && count == defaultMemorySites {
 		err = page.WriteFile(memoryPage)
 	}
 
 	return memoryFigures{
-		Overfilled:    new(plain.overfilled + withRatio.overfilled),
+		Overfilled:    new(plain.overfilled + withRatio.overfilled + recurring.overfilled + operated.overfilled),
 		Unconsented:   &plain.overcommitted,
 		WrongFailover: new(plain.verdicts[sites.FailoverWronglyOK] + withRatio.verdicts[sites.FailoverWronglyOK]),
 		Prevented:     new(min(plain.findPreventedPercent(), withRatio.findPreventedPercent())),
 		RefusedDrains: new(max(plain.findRefusedPercent(), withRatio.findRefusedPercent())),
+		Exceeded:      new(recurring.exceeded + operated.exceeded),
+		RanOut:        new(recurring.findMeanPercent(recurring.relieved)),
+		RanOutUnmoved: new(recurring.findMeanPercent(recurring.unmoved)),
 	}, err
 }
 
