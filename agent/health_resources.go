@@ -138,8 +138,9 @@ func (c *hostChecker) findBlockedRelief(now *view.View) (found findings) {
 // findReliefAboveCeiling warns if only an automatic ceiling keeps a VM on this host. Where the guests fit by
 // allocation, a warning would urge the operator to begin overcommitting, so only the decision names the setting.
 func (c *hostChecker) findReliefAboveCeiling(now *view.View) (found findings) {
-	latest := c.a.decisions.Latest()
-	if len(latest) == 0 || !now.Host.HasNoCeiling || now.Host.OperatorRatio() <= 1 {
+	h, latest := &now.Host, c.a.decisions.Latest()
+	isOvercommitted := h.Use().Allocated > h.Capacity.Memory || h.OperatorRatio() > 1
+	if len(latest) == 0 || !h.HasNoCeiling || !isOvercommitted {
 		return nil
 	}
 

@@ -151,6 +151,9 @@ func (s *search) guessOthers() {
 			if dst.Offer = &offer; c.vms[0].HugePageKiB != first.c.vms[0].HugePageKiB {
 				offer.MemoryFree = c.memory // of its kind of pages nothing is known
 			}
+			if s.endsShortage(c) { // no automatic ceiling holds for it
+				offer.MemoryFree = max(offer.MemoryFree, offer.MemoryFreeAboveCeiling)
+			}
 			s.addOption(c, &dst)
 		}
 	}
@@ -181,7 +184,7 @@ func (s *search) conclude() Conclusion {
 	case !found:
 		s.concludeStaying(&out)
 	case out.Decision.Action == ActionMove:
-		out.Destinations = s.dropOverloadedStandIns(out.Destinations)
+		out.Destinations = s.dropOvercommittedStandIns(s.dropOverloadedStandIns(out.Destinations))
 		learnt.swap = s.beginSwap(c, out.Decision.To)
 		if out.Decision.Cause.Restrictions().Failover { // only the best host was checked
 			out.Destinations = out.Destinations[:1]

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"headroom/planner/internal/risk"
 )
 
 // advisedRatioSteps is how many advised values of planner.memory_overcommit lie between two whole numbers.
@@ -25,15 +27,16 @@ func (c *CeilingObstacle) Describe() string {
 		"planner.memory_overcommit = %.2f allows that", c.VM, c.Host, 100*c.Share, c.Ratio)
 }
 
-// recordCeilingObstacle explains a decision that is stuck at an automatic ceiling.
+// recordCeilingObstacle explains a decision that is stuck at an automatic ceiling. A host with slow copies
+// otherwise reports that it stays.
 func (s *search) recordCeilingObstacle(d *Decision) {
-	if d.Action != ActionStuck {
+	if d.Action != ActionStuck && s.host.Shortage(risk.Present) == 0 {
 		return
 	}
 
 	d.Ceiling = s.findCeilingObstacle()
 	if d.Ceiling != nil {
-		d.Reason = d.Ceiling.Describe()
+		d.setAction(ActionStuck, "%s", d.Ceiling.Describe())
 	}
 }
 
@@ -62,6 +65,20 @@ func (o option) isBlockedByCeiling() bool {
 	isOther := func(r Refusal) bool { return r.Kind != RefuseMemory }
 	fitsByNeed := o.c.use.Memory > 0 && o.c.use.Memory <= o.dst.MemoryFreeAboveCeiling
 	return fitsByNeed && !o.Allowed() && !slices.ContainsFunc(o.Refusals, isOther) && o.dst.Use.isValid()
+}
+
+// dropOvercommittedStandIns keeps a VM from going where the worst case is worse than the decision states.
+func (s *search) dropOvercommittedStandIns(destinations []HostID) []HostID {
+	best := &s.options[0]
+	return slices.DeleteFunc(destinations, func(to HostID) bool {
+		return slices.ContainsFunc(s.options, func(o option) bool { return o.c == best.c && o.To == to && o.WorstCase > best.WorstCase })
+	})
+}
+
+// DescribeWorstCase is that of Evaluation, for a guest that goes to the host of the offer.
+func (o *Offer) DescribeWorstCase(vm *VM) string {
+	e := Evaluation{WorstCase: o.Use.findWorstCase(ordinaryMemory(vm.Memory, vm.HugePageKiB))}
+	return e.DescribeWorstCase()
 }
 
 // findWorstCase returns Evaluation.WorstCase for a host that gets more memory allocated.

@@ -62,6 +62,18 @@ func newOvercommittedPair(cores float64, usedGiB MiB) *world {
 	return w
 }
 
+// The VM that would relieve the CPU ranks first, and is too large for the ceiling.
+func TestShortageOfMemoryIsRelievedBesideABlockedRelief(t *testing.T) {
+	w := newOvercommittedPair(0.1, 17)
+	setMemoryUse(w.put("a", "hog1", 12, 16), 0.001)
+	setMemoryUse(w.put("a", "hog2", 12, 16), 0.001)
+	w.hosts["a"].OperatorMemory = 65 << 10
+
+	if d := w.round("a"); d.To != "b" || d.Need.Memory != 18<<10 {
+		t.Error(explain(d))
+	}
+}
+
 func TestCeilingDoesNotSplitAGroupThatEndsAShortage(t *testing.T) {
 	w := newOvercommittedPair(0.1, 17)
 	w.findVM("a0").Policy.Affinity = []string{"a1"}

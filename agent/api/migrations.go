@@ -101,6 +101,8 @@ type MigrateReply struct {
 	Unchecked string `json:"unchecked,omitempty"`
 	// BackupLoss says that no job backs the guest up at the destination, unlike here.
 	BackupLoss string `json:"backup_loss,omitempty"`
+	// WorstCase says how much memory the destination could lack, if the migration overcommits it.
+	WorstCase string `json:"worst_case,omitempty"`
 }
 
 // Destinations says where a VM could go now. Obstacles keep it on its host.

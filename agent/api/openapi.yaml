@@ -4285,6 +4285,9 @@ components:
         backup_loss:
           description: backup_loss says that no job backs the guest up at the destination, unlike here.
           type: string
+        worst_case:
+          description: worst_case says how much memory the destination could lack, if the migration overcommits it.
+          type: string
       required:
       - vm
       - attempt

@@ -13,7 +13,8 @@ func TestOnlyAnOperatorOrAShortageLiftsTheCeiling(t *testing.T) {
 	}{
 		"relief for CPU by release 0.8.0": {planner.Need{}, planner.OvercommitToCeiling},
 		"relief for memory":               {planner.Need{RelievesMemory: true}, planner.OvercommitAnywhere},
-		"drain":                           {planner.Need{Drain: true}, planner.OvercommitAnywhere},
+		"drain":                           {planner.Need{Drain: true, Home: planner.Home{Overcommit: true}}, planner.OvercommitAnywhere},
+		"a rule that 0.8.0 repairs":       {planner.Need{Drain: true}, planner.OvercommitToCeiling},
 		"migrate":                         {planner.Need{Operator: true}, planner.OvercommitAnywhere},
 	} {
 		c.need.Overcommit = planner.OvercommitAnywhere

@@ -183,18 +183,20 @@ func (s *Source) startMigration(ctx context.Context, vm planner.VM, accepted []p
 	}
 	m, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
 	forecast := planner.PredictCopy(vm, s.opts.View().Host.Learned, accepted[0], s.opts.Policy())
+	offer := findOffer(offers, accepted[0])
 	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]), Method: string(vm.Method),
-		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime), Unchecked: joinUnchecked(offers, accepted[0]),
-		BackupLoss: vm.Backup.DescribeLoss(s.hostName(accepted[0]))}, nil
+		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime), Unchecked: strings.Join(offer.Unchecked, "; "),
+		BackupLoss: vm.Backup.DescribeLoss(s.hostName(accepted[0])), WorstCase: offer.DescribeWorstCase(&vm)}, nil
 }
 
-func joinUnchecked(offers []planner.Offer, host planner.HostID) string {
+// findOffer returns an empty offer if the host has made none.
+func findOffer(offers []planner.Offer, host planner.HostID) planner.Offer {
 	for i := range offers {
 		if offers[i].Host == host {
-			return strings.Join(offers[i].Unchecked, "; ")
+			return offers[i]
 		}
 	}
-	return ""
+	return planner.Offer{}
 }
 
 // findDestinations returns the host of the given name or ID, or all live peers if to

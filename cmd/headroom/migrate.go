@@ -106,6 +106,9 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 	if r.BackupLoss != "" {
 		cli.WriteRow(c.errOut, "warning: "+r.BackupLoss)
 	}
+	if r.WorstCase != "" {
+		cli.WriteRow(c.errOut, "warning: "+r.WorstCase)
+	}
 	if !c.wait {
 		return c.printResult(r, func(w *tabwriter.Writer) { c.writeStarted(w, args[0], r) })
 	}

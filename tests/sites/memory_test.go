@@ -127,7 +127,11 @@ func TestMigrateOffersOvercommit(t *testing.T) {
 			t.Errorf("without consent: %v", err)
 		}
 
-		Ask[api.MigrateReply](p.Hosts[0], "POST /vms/hv1-0/migrate", api.MigrateRequest{Overcommit: true})
+		reply := Ask[api.MigrateReply](p.Hosts[0], "POST /vms/hv1-0/migrate", api.MigrateRequest{Overcommit: true})
+		if !strings.Contains(reply.WorstCase, "it would lack 3.0 GiB") {
+			t.Errorf("with consent, the worst case is %q", reply.WorstCase)
+		}
+
 		p.Pass(time.Minute)
 		p.Hosts[1].StopAgent()
 		p.Hosts[1].StartAgent()
