@@ -25,7 +25,8 @@ func (a *Agent) openAllocation() (err error) {
 		return fmt.Errorf("read which guests headroom has migrated: %w", err)
 	}
 
-	a.allocation.AdoptMigrations(earlier.Items)
+	_, isDrained := a.commands.Draining()
+	a.allocation.AdoptMigrations(earlier.Items, isDrained)
 	return nil
 }
 

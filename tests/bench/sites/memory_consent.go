@@ -92,5 +92,4 @@ const consentMethod = "The guests of each host in turn need 125 % of its CPU for
 	"In the second, none, one or all but one of the hosts are overcommitted, and half of the hosts run a job of 9 GiB during their overload. " +
 	"On a third of these sites the operator first drains a host with `--overcommit`, on half all agents restart before each overload, " +
 	"and on half guests are deleted and created. " +
-	"The judge knows from the simulator where the operator has started each guest, and calculates the ceilings from the installed memory. " +
-	"Where no host is overcommitted, the ceiling forbids most relief."
+	"The judge knows from the simulator where the operator has started each guest, and calculates the ceilings from the installed memory."

@@ -7,6 +7,7 @@
 //   - A guest that headroom has sent away still counts, while a peer confirms that it runs.
 //   - The sum never exceeds what the host has really had. If the operator fills the memory that a migration has
 //     freed, the new guests replace those that are away.
+//   - An excess lapses once the host has fitted for peakDays, as after a failover that headroom has spread out.
 package allocation
 
 import (
@@ -14,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -48,12 +50,14 @@ type migratedGuest struct {
 	SeenOn    day         `json:"seen_on"`
 }
 
+func (g migratedGuest) isBrought() bool { return g.Share == 0 && !g.IsAway }
+
 type migratedGuests map[planner.VMID]migratedGuest
 
 // Ledger is safe for concurrent use.
 type Ledger struct {
 	guests *journalmap.Map[planner.VMID, migratedGuest]
-	// peaks has the highest result of Observe on each of the last days.
+	// peaks has the highest result of Observe on each of the last days, but no excess from a time at which the host fitted.
 	peaks *journalmap.Map[day, planner.MiB]
 
 	mu sync.Mutex // guards the fields below, and is held during edits of guests
@@ -183,15 +187,19 @@ func (l *Ledger) Observe(o Observation) planner.MiB {
 		l.migratingAt[id] = time.Now()
 	}
 
-	var counted planner.MiB
+	var counted, allocated planner.MiB
 	l.editGuests(func(all migratedGuests) {
 		l.endMigrations(all, o)
 		all.noteRunning(o.Running, l.migratingAt)
 		all.dropExpired()
-		counted = all.limitSum(o.Running, l.findPeak())
+		counted, allocated = all.limitSum(o.Running, l.findPeak())
 	})
 
-	l.notePeak(counted)
+	if allocated > o.Installed {
+		l.notePeak(counted)
+	} else {
+		l.notePeak(min(counted, o.Installed))
+	}
 	return counted
 }
 
@@ -204,7 +212,7 @@ func (l *Ledger) endMigrations(all migratedGuests, o Observation) {
 		}
 
 		_, isListed := o.Running[id]
-		if l.hasLeft[id] && !isListed && all[id].Share == 0 {
+		if l.hasLeft[id] && !isListed && all[id].isBrought() {
 			delete(all, id)
 		}
 		delete(l.migratingAt, id)
@@ -215,13 +223,16 @@ func (l *Ledger) endMigrations(all migratedGuests, o Observation) {
 // noteRunning updates the guests that run here. The inventory may still list one that has just left.
 func (all migratedGuests) noteRunning(running map[planner.VMID]planner.MiB, migratingAt map[planner.VMID]time.Time) {
 	for id, guest := range all {
-		_, isListed := running[id]
+		memory, isListed := running[id]
 		_, isMigrating := migratingAt[id]
 
 		switch {
 		case !isListed:
 		case guest.IsAway && isMigrating:
 			guest.IsRunning = true
+			if guest.Memory > 0 { // it may have been resized
+				guest.Memory = memory
+			}
 			all.put(id, guest)
 		case guest.Share == 1:
 			delete(all, id)
@@ -236,10 +247,12 @@ func (all migratedGuests) dropExpired() {
 	maps.DeleteFunc(all, func(_ planner.VMID, guest migratedGuest) bool { return guest.SeenOn < oldest })
 }
 
-// limitSum returns the memory that counts. If that exceeds both the present allocation and an earlier peak,
-// the guests that are away lose the difference for good, so that their return does not raise the sum either.
-func (all migratedGuests) limitSum(running map[planner.VMID]planner.MiB, peak planner.MiB) planner.MiB {
-	var allocated, here, away planner.MiB
+// limitSum returns the memory that counts, and the memory that is really allocated here.
+//
+// The guests that are away lose their shares as far as the sum exceeds both the real allocation and the peak, so that
+// their return does not raise the sum. They regain them only up to the peak, because an arrival raises the real allocation.
+func (all migratedGuests) limitSum(running map[planner.VMID]planner.MiB, peak planner.MiB) (counted, allocated planner.MiB) {
+	var here, away, awayInFull planner.MiB
 	for id, memory := range running {
 		if !all[id].IsAway {
 			allocated += memory
@@ -249,23 +262,26 @@ func (all migratedGuests) limitSum(running map[planner.VMID]planner.MiB, peak pl
 	for _, guest := range all {
 		if guest.IsRunning {
 			away += guest.Memory * planner.MiB(guest.Share)
+			awayInFull += guest.Memory
 		}
 	}
 
-	const roundingError = 1
-	limit := max(peak, allocated)
-	if here+away <= limit+roundingError {
-		return min(here+away, limit)
-	}
+	counted = max(min(here+away, allocated), min(here+awayInFull, peak))
 
-	kept := float64((limit - here) / away)
+	const roundingError = 0.01
+	if math.Abs(float64(counted-here-away)) > roundingError {
+		all.setAwayShares(float64((counted - here) / awayInFull))
+	}
+	return counted, allocated
+}
+
+func (all migratedGuests) setAwayShares(share float64) {
 	for id, guest := range all {
-		if guest.IsRunning {
-			guest.Share *= kept
+		if guest.IsRunning && guest.Memory > 0 {
+			guest.Share = max(0, min(1, share))
 			all[id] = guest
 		}
 	}
-	return limit
 }
 
 func (l *Ledger) findPeak() (peak planner.MiB) {

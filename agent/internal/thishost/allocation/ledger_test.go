@@ -194,6 +194,56 @@ func TestOldPeakExpires(t *testing.T) {
 	})
 }
 
+func TestTemporaryGuestLeavesTheAllocationAsItWas(t *testing.T) {
+	runHost(t, map[planner.VMID]planner.MiB{"a": 110, "b": 15}, func(h *testHost) {
+		h.sendAway("b")
+		h.running["test"] = 15
+		h.expect(125, "with the temporary guest")
+
+		delete(h.running, "test")
+		h.expect(125, "without it")
+
+		h.bring("b", 15)
+		h.expect(125, "after the return")
+	})
+}
+
+func TestArrivalDoesNotRestoreAShare(t *testing.T) {
+	runHost(t, map[planner.VMID]planner.MiB{"a": 70, "b": 30}, func(h *testHost) {
+		h.sendAway("b")
+		h.running["c"] = 30
+		h.expect(100, "after a start in the freed memory")
+
+		h.bring("guest", 40)
+		h.expect(100, "after an arrival with --overcommit")
+	})
+}
+
+func TestExcessLapsesOnlyOnAHostThatFits(t *testing.T) {
+	for staying, want := range map[planner.MiB]planner.MiB{70: 100, 110: 140} {
+		runHost(t, map[planner.VMID]planner.MiB{"a": staying, "failed over": 140 - staying}, func(h *testHost) {
+			h.sendAway("failed over")
+			for range peakDays {
+				time.Sleep(24 * time.Hour)
+				h.confirm("failed over")
+				h.observe()
+			}
+
+			h.expect(want, fmt.Sprintf("after a week at %.0f %%", staying))
+		})
+	}
+}
+
+func TestUpgradeForgetsWhatWasSentAwayWithoutADrain(t *testing.T) {
+	runHost(t, map[planner.VMID]planner.MiB{"a": 100}, func(h *testHost) {
+		h.reopen()
+		h.ledger.AdoptMigrations([]api.Migration{{VM: "b", Role: "source", Outcome: "moved", Ended: new(time.Now())}}, false)
+
+		h.bring("b", 30)
+		h.expect(100, "after a return to the refilled host")
+	})
+}
+
 func TestLedgerIsBounded(t *testing.T) {
 	runHost(t, map[planner.VMID]planner.MiB{}, func(h *testHost) {
 		h.bring("oldest", 1)
@@ -235,7 +285,7 @@ func TestUpgradeKnowsEarlierMigrations(t *testing.T) {
 			arrived("returned"), left("returned", records.CausePlanner),
 			arrived("brought"),
 			left("by hand", records.CauseOther), arrived("by hand"),
-		})
+		}, true)
 		h.expect(74, "after the upgrade")
 
 		h.bring("drained", 8)

@@ -61,7 +61,7 @@ func (l *Ledger) answerBroughtGuests(context.Context, planner.HostID, struct{}) 
 	var brought []planner.VMID
 	for id, guest := range l.guests.Load() {
 		_, isListed := l.last.Running[id]
-		if isListed && guest.Share == 0 {
+		if isListed && guest.isBrought() {
 			brought = append(brought, id)
 		}
 	}

@@ -1,10 +1,12 @@
 package allocation
 
 import (
+	"maps"
 	"slices"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/migration"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -14,9 +16,9 @@ import (
 func (l *Ledger) IsNew() bool { return len(l.guests.Load())+len(l.peaks.Load()) == 0 }
 
 // AdoptMigrations fills a new ledger from the host's earlier migrations, the newest first. Otherwise an excess that
-// headroom has made before would count as the operator's. The records have no sizes, so a guest that is away
-// counts only once it has returned.
-func (l *Ledger) AdoptMigrations(earlier []api.Migration) {
+// headroom has made before would count as the operator's. The records have no sizes, so the guests that are away
+// cannot be limited. Only a drained host keeps them, and counts each once it has returned.
+func (l *Ledger) AdoptMigrations(earlier []api.Migration, isDrained bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -24,12 +26,14 @@ func (l *Ledger) AdoptMigrations(earlier []api.Migration) {
 		for _, m := range slices.Backward(earlier) {
 			all.replayMigration(&m)
 		}
+
+		maps.DeleteFunc(all, func(_ planner.VMID, guest migratedGuest) bool { return guest.IsAway && !isDrained })
 	})
 }
 
 func (all migratedGuests) replayMigration(m *api.Migration) {
 	id := planner.VMID(m.VM)
-	hasArrived := m.Outcome == string(negotiate.DestOwned)
+	hasArrived := m.Role == string(migration.RoleDestination) && m.Outcome != string(negotiate.DestReleased) // it may still be under way
 	hasLeft := departures.HasMoved(m) && !m.MovedBack
 	isByOthers := m.Cause == records.CauseOther || m.Cause == records.CauseManager
 
