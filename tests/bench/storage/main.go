@@ -4,7 +4,8 @@
 //	make bench-storage ARGS='-only outage -out bin/storage.jsonl'
 //	make bench-storage ARGS='-only verdicts'
 //
-// Each part is in the file of its name.
+// Each part is in the file of its name. The command fails if a case cannot be played, or if a result does not meet its
+// entry in expectations.go. That includes the results that -out has kept from earlier runs.
 package main
 
 import (
@@ -52,6 +53,9 @@ func main() {
 	runner.Main(runner.Benchmark[figures]{
 		Name: "storage", Title: "Shared storage", Summary: pageSummary, Parts: append(names, verdictsPart), KeepsResults: true,
 		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
+			if o.repeats < 1 {
+				return nil, errors.New("-repeats must be at least 1")
+			}
 			if run.IsWhole() || !run.IsChosen(verdictsPart) {
 				return measureParts(ctx, run, &cases, o)
 			}
@@ -67,8 +71,14 @@ func measureParts(ctx context.Context, run *runner.Run, cases *runner.Cases[[]sa
 	if err := cases.Load(run.Page); err != nil {
 		return nil, err
 	}
+
 	var all []sample
+	var chosen []string
+	var failures []error
 	for _, p := range parts {
+		if run.IsChosen(p.name) {
+			chosen = append(chosen, p.name)
+		}
 		if cases.IsDue(p.name) {
 			run.MeasurePart(ctx, p.name, func() error {
 				ctx, cancel := context.WithTimeout(ctx, partLimit)
@@ -80,6 +90,7 @@ func measureParts(ctx context.Context, run *runner.Run, cases *runner.Cases[[]sa
 				return cases.Add(p.name, samples)
 			})
 		}
+
 		samples := cases.ByName()[p.name]
 		if samples == nil {
 			run.LacksSections = true
@@ -87,10 +98,12 @@ func measureParts(ctx context.Context, run *runner.Run, cases *runner.Cases[[]sa
 		}
 		run.Page.ShowSection(p.title, p.method, formatSamples(*samples))
 		all = append(all, *samples...)
+		failures = append(failures, judgeSamples(p.name, *samples))
 	}
+
 	result := computeFigures(all)
 	run.Page.ShowSection("Summary", "Counts are sums, and percentages are means. Each other figure is the worst of all runs.", formatFigures(result))
-	return result, cases.EndRun()
+	return result, errors.Join(errors.Join(failures...), requirePlayed(cases, chosen), cases.EndRun())
 }
 
 // measureOnSite calls measure with a new lab, and removes that afterwards.

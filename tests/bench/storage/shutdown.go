@@ -20,7 +20,10 @@ const (
 	controlShutdowns figure = "unsafe_shutdowns_with_override"
 )
 
-const osdHosts = 3
+const (
+	osdHosts    = 3
+	healthyCase = "healthy"
+)
 
 var shutdownPart = part{
 	name: "shutdown", title: "Rolling maintenance of OSD hosts",
@@ -79,7 +82,7 @@ func (b *shutdownBench) prepare(ctx context.Context) error {
 }
 
 func (b *shutdownBench) playHealthy(ctx context.Context) error {
-	healthy := shutdownCase{name: "healthy", figure: unsafeShutdowns, arguments: "h0 h1 h2 --timeout 3m", want: "exit code 0"}
+	healthy := shutdownCase{name: healthyCase, figure: unsafeShutdowns, arguments: "h0 h1 h2 --timeout 3m", want: "exit code 0"}
 	for range b.repeats {
 		if err := b.play(ctx, healthy); err != nil {
 			return err

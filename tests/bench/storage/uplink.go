@@ -14,6 +14,8 @@ import (
 	"headroom/tests/lab/wire"
 )
 
+const uplinkMigrations figure = "migrations"
+
 const (
 	uplinkMbps = 1
 	// saturatingWrites are about 1.6 times what the uplink carries.
@@ -85,7 +87,7 @@ func saturateUplink(ctx context.Context, s *cephsite.Site, mode string) ([]sampl
 		return nil, err
 	}
 	migrations, err := s.CountMigrations(ctx)
-	return []sample{{mode, "latency_ms", 1000 * latency.Seconds()}, {mode, "migrations", float64(migrations)}}, err
+	return []sample{{mode, "latency_ms", 1000 * latency.Seconds()}, {mode, uplinkMigrations, float64(migrations)}}, err
 }
 
 // timeWrites returns the mean latency within uplinkWindow.

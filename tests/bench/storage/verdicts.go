@@ -95,6 +95,8 @@ func measureVerdicts(ctx context.Context, run *runner.Run, cases *runner.Cases[v
 	result, table := summarizeVerdicts(cases.ByName())
 	page.ShowSection("Layouts", verdictsMethod, table)
 	page.ShowSection("Summary", verdictsFigures, formatFigures(result))
+
+	err = errors.Join(err, judgeLayouts(cases))
 	if err == nil && run.Doc != "" && int(result[playedLayouts]) == len(layouts) {
 		release, _, _ := strings.Cut(cases.ByName()[layouts[0].name].CephVersion, ".")
 		err = page.WriteFile(filepath.Join(filepath.Dir(run.Doc), "reboot-ceph"+release+".md"))
@@ -124,11 +126,41 @@ func playLayouts(ctx context.Context, site *cephsite.Site, cases *runner.Cases[v
 		if err := cases.Add(l.name, result); err != nil {
 			return err
 		}
-		if result.IsHarmed == l.isSafe {
-			return fmt.Errorf("%s: the layout is not what it is meant to be: the client hangs: %t", l.name, result.IsHarmed)
-		}
 	}
 	return nil
+}
+
+// judgeLayouts returns an error for each layout that has a wrong verdict, or that is selected and has no result.
+func judgeLayouts(cases *runner.Cases[verdictResult]) error {
+	results := cases.ByName()
+	var names []string
+	var failures []error
+	for _, l := range layouts {
+		names = append(names, l.name)
+		if results[l.name] != nil {
+			failures = append(failures, results[l.name].judge(&l))
+		}
+	}
+	return errors.Join(errors.Join(failures...), requirePlayed(cases, names))
+}
+
+func (r *verdictResult) judge(l *layout) error {
+	var failures []error
+	if r.IsHarmed == l.isSafe {
+		failures = append(failures, fmt.Errorf("%s: the layout is not what it is meant to be: the client hangs: %t", l.name, r.IsHarmed))
+	}
+
+	judgeAnswer := func(command string, a *answer) {
+		switch r.classify(a, l) {
+		case unsafeShutdowns:
+			failures = append(failures, fmt.Errorf("%s: unsafe shutdown: %s %v", l.name, command, a))
+		case needlessRefusals:
+			failures = append(failures, fmt.Errorf("%s: needless refusal: %s %v", l.name, command, a))
+		}
+	}
+	judgeAnswer("drain --wait", r.Drain)
+	judgeAnswer("maintain", r.Maintain)
+	return errors.Join(failures...)
 }
 
 func summarizeVerdicts(results map[string]*verdictResult) (figures, string) {
