@@ -1,13 +1,16 @@
 // Command lifecycle plays random sequences of mishaps on clusters of real agents, follows the remedies that
 // they print, and measures the footprint of a large agent. `make bench-lifecycle` runs it, as root.
-// mishaps.go lists the mishaps, and play.go judges them.
+// mishaps.go lists the mishaps, and play.go judges them. The part "mishaps" fails unless every sequence is
+// played without a fault. The other parts only measure.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -37,6 +40,26 @@ type tally struct {
 func (t tally) addTally(o tally) tally {
 	return tally{t.Mishaps + o.Mishaps, t.Panics + o.Panics, t.Unreported + o.Unreported,
 		t.RemediesFailed + o.RemediesFailed, t.WronglyTrusted + o.WronglyTrusted, t.FalseAlarms + o.FalseAlarms}
+}
+
+// judge returns an error that names everything that went wrong.
+func (t tally) judge() error {
+	var faults []string
+	note := func(name string, count int) {
+		if count > 0 {
+			faults = append(faults, fmt.Sprintf("%s: %d", name, count))
+		}
+	}
+	note("panics", t.Panics)
+	note("unreported", t.Unreported)
+	note("remedies failed", t.RemediesFailed)
+	note("wrongly trusted", t.WronglyTrusted)
+	note("false alarms", t.FalseAlarms)
+
+	if len(faults) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(faults, ", "))
 }
 
 func (t tally) formatRow(name string) string {
@@ -82,6 +105,10 @@ func measureParts(ctx context.Context, run *runner.Run) (f figures, err error) {
 }
 
 func (f *figures) playSequences(ctx context.Context, run *runner.Run) error {
+	if *sequences < 1 {
+		return errors.New("-sequences must be at least 1")
+	}
+
 	binDir, err := os.MkdirTemp("", "headroom-bin-")
 	if err != nil {
 		return err
@@ -90,17 +117,27 @@ func (f *figures) playSequences(ctx context.Context, run *runner.Run) error {
 	if err := lifecycle.BuildPrograms(ctx, binDir); err != nil {
 		return err
 	}
+
 	var players []*player
 	var running errgroup.Group
 	running.SetLimit(max(1, *parallel))
 	for ; f.Sequences < *sequences && ctx.Err() == nil; f.Sequences++ {
 		p := newPlayer(ctx, binDir, *firstSeed+f.Sequences)
 		players = append(players, p)
-		running.Go(p.playSequence)
+		running.Go(func() error {
+			p.playSequence()
+			return nil
+		})
 	}
-	if err := running.Wait(); err != nil {
-		return err
+	_ = running.Wait() // each player keeps its failure
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
+	return f.judgeSequences(run, players)
+}
+
+// judgeSequences adds the table of the mishaps, and returns an error for each sequence that has failed.
+func (f *figures) judgeSequences(run *runner.Run, players []*player) error {
 	table := "| mishap | played | panics | unreported | remedies failed | wrongly trusted | false alarms |\n| --- | --: | --: | --: | --: | --: | --: |\n"
 	for _, m := range mishaps {
 		var sum tally
@@ -111,10 +148,17 @@ func (f *figures) playSequences(ctx context.Context, run *runner.Run) error {
 		f.tally = f.addTally(sum)
 	}
 	run.Page.ShowSection("Mishaps", fmt.Sprintf(mishapsText, f.Sequences, mishapsPerSequence), table+f.formatRow("all"))
-	return nil
+
+	var failures []error
+	for _, p := range players {
+		if p.failure != nil {
+			failures = append(failures, fmt.Errorf("seed %[1]d (repeat it with -first %[1]d -sequences 1): %w", p.seed, p.failure))
+		}
+	}
+	return errors.Join(failures...)
 }
 
 const mishapsText = "%d clusters of three hosts each have %d random mishaps, one after the other. A mishap is unreported if the cluster does not " +
-	"name it within two minutes, unless it should heal by itself. A remedy fails if a command fails, or if the cluster is not whole and free of " +
+	"list and log it within two minutes, unless it should heal by itself. A remedy fails if a command fails, or if the cluster is not whole and free of " +
 	"problems afterwards. A false alarm is any other problem that begins. After each mishap, every host is called with the certificates of all " +
 	"discarded hosts. The agents check their health every 3 seconds instead of 30. Wrong clocks are not played, because namespaces share the clock."

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -30,6 +31,8 @@ type player struct {
 	lastNumber int
 	discarded  []*machine
 	judgedLog  map[*machine]int // bytes
+	// failure is why the sequence has ended early.
+	failure error
 
 	// These are about the present mishap. truths are the problems that it really causes, as code and host.
 	current tally
@@ -67,24 +70,26 @@ func catchAbort(steps func()) (err error) {
 	return nil
 }
 
-// playSequence stops at the first mishap that goes wrong. It fails only if the cluster cannot be formed.
-func (p *player) playSequence() error {
-	err := catchAbort(func() { p.FormCluster(3) })
-	isClean := err == nil
+// playSequence stops at the first mishap that goes wrong.
+func (p *player) playSequence() {
+	if err := catchAbort(func() { p.FormCluster(3) }); err != nil {
+		p.failure = fmt.Errorf("form the cluster: %w", err)
+	}
+
 	var played []string
-	for isClean && len(played) < mishapsPerSequence {
+	for p.failure == nil && len(played) < mishapsPerSequence {
 		m := mishaps[p.random.IntN(len(mishaps))]
 		p.playMishap(m)
 		played = append(played, m.name)
-		isClean = p.current == tally{Mishaps: 1}
 	}
-	logs := p.Close()
-	if isClean {
+
+	var logs string
+	p.failure = errors.Join(p.failure, catchAbort(func() { logs = p.Close() }))
+	if p.failure == nil {
 		fmt.Fprintf(os.Stderr, "seed %d: %s\n", p.seed, strings.Join(played, "; "))
 	} else if p.ctx.Err() == nil {
-		fmt.Fprintf(os.Stderr, "seed %d FAILED: %s: %+v\n%s%s\n", p.seed, strings.Join(played, "; "), p.current, &p.transcript, logs)
+		fmt.Fprintf(os.Stderr, "seed %d FAILED: %s: %v\n%s%s\n", p.seed, strings.Join(played, "; "), p.failure, &p.transcript, logs)
 	}
-	return err
 }
 
 func (p *player) playMishap(m mishap) {
@@ -101,8 +106,18 @@ func (p *player) playMishap(m mishap) {
 		p.Logf("FAULT: %v", err)
 		p.current.RemediesFailed = 1 - p.current.Unreported
 	}
-	p.judgeLogs()
-	p.results[m.name] = p.results[m.name].addTally(p.current)
+
+	for h, log := range p.readNewLogs() {
+		p.judgeLog(h, log)
+	}
+	p.recordMishap(m.name)
+}
+
+func (p *player) recordMishap(name string) {
+	p.results[name] = p.results[name].addTally(p.current)
+	if err := p.current.judge(); err != nil {
+		p.failure = fmt.Errorf("%s: %w", name, err)
+	}
 }
 
 func (p *player) judgeTrust() {
@@ -121,18 +136,36 @@ var (
 	problemLine = regexp.MustCompile(`a problem has begun" code=(\w+) problem="(?:(\w+): )?.*`)
 )
 
-func (p *player) judgeLogs() {
+// readNewLogs returns the part of each agent's log that is not judged yet.
+func (p *player) readNewLogs() map[*machine]string {
+	logs := map[*machine]string{}
 	for _, h := range slices.Concat(p.Hosts, p.discarded) {
-		log := h.ReadLog()[p.judgedLog[h]:]
-		p.judgedLog[h] += len(log)
-		p.current.Panics += len(panicLine.FindAllString(log, -1))
+		logs[h] = h.ReadLog()[p.judgedLog[h]:]
+	}
+	return logs
+}
+
+func (p *player) judgeLog(h *machine, log string) {
+	p.judgedLog[h] += len(log)
+	p.current.Panics += len(panicLine.FindAllString(log, -1))
+	for _, match := range problemLine.FindAllStringSubmatch(log, -1) {
+		if !p.truths[[2]string{match[1], match[2]}] {
+			p.Logf("FAULT: false alarm of %s: %s", h.Name, match[0])
+			p.current.FalseAlarms++
+		}
+	}
+}
+
+// checkLogged fails unless a log has the beginning of a problem. That also shows that problemLine would find a false alarm.
+func checkLogged(logs map[*machine]string, code, host string) error {
+	for _, log := range logs {
 		for _, match := range problemLine.FindAllStringSubmatch(log, -1) {
-			if !p.truths[[2]string{match[1], match[2]}] {
-				p.Logf("FAULT: false alarm of %s: %s", h.Name, match[0])
-				p.current.FalseAlarms++
+			if match[1] == code && match[2] == host {
+				return nil
 			}
 		}
 	}
+	return fmt.Errorf("%s of %s is listed, but no log has a line about it that matches %s", code, host, problemLine)
 }
 
 // noteOutage says that these hosts are really unreachable for a while.
@@ -149,7 +182,7 @@ type advice struct {
 	text string
 }
 
-// awaitProblem waits until a host lists the problem, and returns its remedy. host is empty for a problem of the cluster.
+// awaitProblem waits until a host lists the problem and a host logs it, and returns its remedy. host is empty for a problem of the cluster.
 func (p *player) awaitProblem(code, host string) advice {
 	p.truths[[2]string{code, host}] = true
 	var remedy string
@@ -160,7 +193,7 @@ func (p *player) awaitProblem(code, host string) advice {
 			return fmt.Errorf("%s of %s is not among %+v", code, host, list)
 		}
 		remedy = list[i].Remedy
-		return nil
+		return checkLogged(p.readNewLogs(), code, host)
 	}))
 	return advice{p, remedy}
 }
