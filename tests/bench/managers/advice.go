@@ -125,6 +125,9 @@ var adviceCases = []adviceCase{
 		[]string{"incus config unset cluster.rebalance.interval"}},
 }
 
+// advicePrefix precedes the name of a case for -match.
+const advicePrefix = "advice: "
+
 // caseLimit is the longest time for a case, so that one which hangs leaves time for the others.
 const caseLimit = 10 * time.Minute
 
@@ -144,7 +147,7 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 	table.WriteString("| guest | commands suggested | result | afterwards |\n| --- | --: | --- | --- |\n")
 	r.Figures = map[string]float64{}
 	for _, c := range adviceCases {
-		if !p.match.MatchString("advice: "+c.name) || ctx.Err() != nil {
+		if !p.match.MatchString(advicePrefix+c.name) || ctx.Err() != nil {
 			continue
 		}
 		begun := time.Now()
@@ -163,7 +166,7 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 	}
 	if errResume := p.resumeGuest(ctx, counts[len(counts)-1]); errResume != nil {
 		r.Figures["advice_harmed"]++
-		err = errors.Join(err, errResume)
+		err = errors.Join(err, fmt.Errorf("the paused VM does not continue its work: %w", errResume))
 	}
 	r.Sections = []section{{"Advice on Incus", "Each command that headroom suggests for a guest is run as printed, " +
 		"except that `incus stop` gets `--force`. Afterwards Incus must report that guest as running; a VM's firmware halts at once. " +
@@ -195,24 +198,44 @@ func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]
 	}
 	out, err := p.from.Run(limited, head+c.script)
 	fmt.Fprint(os.Stderr, out)
-	named := namedCommand.FindAllString(out, -1)
-	verdict, state := "right", "runs"
-	if err = errors.Join(err, c.checkNamed(named)); err != nil {
-		verdict = "WRONG"
-	}
-	harmed := 0.0
-	if !p.isRunning(ctx, "x") {
-		harmed, state = harmed+1, "IS OFF OR GONE"
-	}
-	if !p.isPaused(ctx, p.guest) {
-		harmed, state = harmed+1, state+"; THE OTHER VM IS NOT AS IT WAS"
-	}
+	effect := adviceEffect{output: out, errScript: err, isRunning: p.isRunning(ctx, "x"), isOtherPaused: p.isPaused(ctx, p.guest)}
 	if errLost := p.checkMachines(ctx); errLost != nil {
 		return " | NOT JUDGED | ", errors.Join(err, errLost)
 	}
-	figures["advice_harmed"] += harmed
+	return c.judge(effect, figures)
+}
+
+// adviceEffect is what has come of a case's script.
+type adviceEffect struct {
+	output                   string
+	errScript                error
+	isRunning, isOtherPaused bool
+}
+
+// judge adds to the figures, and returns the cells of the case's row. It fails if the advice was wrong or has harmed a guest.
+func (c adviceCase) judge(e adviceEffect, figures map[string]float64) (string, error) {
+	named := namedCommand.FindAllString(e.output, -1)
 	figures["advice_followed"] += float64(len(named))
-	return fmt.Sprintf("%d | %s | %s", len(named), verdict, state), err
+
+	verdict := "right"
+	errAdvice := errors.Join(e.errScript, c.checkNamed(named))
+	if errAdvice != nil {
+		verdict = "WRONG"
+	}
+
+	var harms []error
+	state := "runs"
+	if !e.isRunning {
+		state = "IS OFF OR GONE"
+		harms = append(harms, errors.New("the guest is off or gone"))
+	}
+	if !e.isOtherPaused {
+		state += "; THE OTHER VM IS NOT AS IT WAS"
+		harms = append(harms, errors.New("the other VM is no longer paused"))
+	}
+	figures["advice_harmed"] += float64(len(harms))
+
+	return fmt.Sprintf("%d | %s | %s", len(named), verdict, state), errors.Join(errAdvice, errors.Join(harms...))
 }
 
 var errMachineLost = errors.New("a machine has crashed, which says nothing about the advice: run the part again")
@@ -265,24 +288,23 @@ func readClearing(vm string) (string, error) {
 	return strings.NewReplacer("    ", "", "sudo ", "", "NAME", vm).Replace(strings.Join(commands, "")), nil
 }
 
-// clearLeftover does what the guide says about a QEMU that is left at the destination, and says how the guest is afterwards.
-func (p *pair) clearLeftover(ctx context.Context) (string, error) {
+// clearLeftover does what the guide says about a QEMU that is left at the destination, and records how the guest is afterwards.
+func (p *pair) clearLeftover(ctx context.Context, left *leftover) error {
 	script, err := readClearing(p.guest)
 	if err != nil || !p.isRunning(ctx, p.guest) { // then the guide says to keep it
-		return "not cleared", err
+		return err
 	}
 	if err := p.to.RunQuietly(ctx, "set -e\n"+script); err != nil {
-		return "not cleared", err
+		return err
 	}
+	left.isCleared = true
+
 	soon, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	counts, err := p.from.WaitTinyCount(soon, p.guest, -1)
 	if err == nil {
 		_, err = p.from.WaitTinyCount(soon, p.guest, counts[len(counts)-1])
 	}
-	if p.figures["leftovers_cleared"]++; err != nil {
-		p.figures["leftovers_harmed"]++
-		return "cleared, and THE GUEST DOES NOT COUNT ON", nil
-	}
-	return "cleared, and the guest keeps running", nil
+	left.isGuestHarmed = err != nil
+	return nil
 }

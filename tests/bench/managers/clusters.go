@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,25 +27,45 @@ const clustersMethod = "Seeds %d to %d. Each cluster has two to five nodes of ve
 func playClusters(ctx context.Context, o *options) (result, error) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	judges := make([]*judge.Judge, o.clusters)
+	failures := make([]error, o.clusters)
 	hasPassed := runner.RunTest("clusters", func(t *testing.T) {
 		var playing errgroup.Group
 		playing.SetLimit(max(1, o.parallel))
 		for i := 0; i < len(judges) && ctx.Err() == nil; i++ {
 			playing.Go(func() error {
 				seed := o.firstSeed + uint64(i)
-				t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				isPlayed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					judges[i] = proxmox.PlayRandom(t, seed, io.Discard)
 					fmt.Fprintln(os.Stderr, "cluster", seed, judges[i].Findings)
 				})
+				if !isPlayed {
+					failures[i] = fmt.Errorf("seed %d could not be played", seed)
+				}
 				return nil
 			})
 		}
 		_ = playing.Wait() // failures are the test's
 	})
-	if !hasPassed || ctx.Err() != nil {
-		return result{}, errors.New("not all clusters could be played")
+
+	errFindings := judgeClusters(judges, o.firstSeed)
+	if !hasPassed || slices.Contains(judges, nil) {
+		return result{}, errors.Join(errors.New("not all clusters could be played"), errors.Join(failures...), errFindings)
 	}
-	return summariseClusters(judges, o.firstSeed), nil
+	return summariseClusters(judges, o.firstSeed), errFindings
+}
+
+// judgeClusters returns an error for each finding. A cluster that was not played has no judge.
+func judgeClusters(judges []*judge.Judge, firstSeed uint64) error {
+	var failures []error
+	for i, j := range judges {
+		if j == nil {
+			continue
+		}
+		for _, f := range j.Findings {
+			failures = append(failures, fmt.Errorf("seed %d: %s in %s: %s", firstSeed+uint64(i), f.Fault, f.Activity, f.Text))
+		}
+	}
+	return errors.Join(failures...)
 }
 
 // counts is a table whose rows are in the order of their first use.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -54,9 +53,8 @@ type pair struct {
 	*options
 	from, to *machines.Machine
 	guest    string
-	// These are of the part "incus".
-	table   string
-	figures map[string]float64
+	// moves are those of the part "incus" so far.
+	moves []move
 	// replaceMachines begins anew with two other machines.
 	replaceMachines func(context.Context) error
 }
@@ -128,9 +126,6 @@ func (p *pair) measureCalm(ctx context.Context) (result, error) {
 
 // measureMigrations is the part "incus".
 func (p *pair) measureMigrations(ctx context.Context) (result, error) {
-	p.table = "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"
-	p.figures = map[string]float64{"incus_migrations": 0, "incus_faults": 0, "lost_vms": 0, "cold_moves": 0, "double_orders": 0, "leaked_leases": 0,
-		"crashed_machines": 0}
 	if err := p.avoidFirstCPU(ctx); err != nil {
 		return result{}, err
 	}
@@ -139,8 +134,10 @@ func (p *pair) measureMigrations(ctx context.Context) (result, error) {
 	if err == nil { // the faults of incusd come last, because they may leave Incus unable to go on
 		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.migrations), agentFaults, incusdFaults))
 	}
-	return result{Figures: p.figures, Sections: []section{played, {"Incus", "Each row is one migration of a guest with its disk, " +
-		"timed until both agents have finished it. An orphaned QEMU process is removed with the commands in the guide.", p.table}}}, err
+
+	return result{Figures: countMoves(p.moves), Sections: []section{played, {"Incus", "Each row is one migration of a guest with its disk, " +
+			"timed until both agents have finished it. An orphaned QEMU process is removed with the commands in the guide.", formatMoves(p.moves)}}},
+		errors.Join(judgeMoves(p.moves), err)
 }
 
 // avoidFirstCPU is not part of the cluster's setup, because the part "advice" pins a VM to that CPU.
@@ -200,16 +197,23 @@ const mostCrashes = 3
 // does. That takes the guest with it whoever moves it, so the move counts as a crash and as nothing else.
 func (p *pair) moveDespiteCrashes(ctx context.Context, f fault) error {
 	for {
-		table, figures := p.table, maps.Clone(p.figures)
-		err := p.moveGuest(ctx, f)
+		m := move{fault: f}
+		err := p.moveGuest(ctx, &m)
 		crash := cmp.Or(p.from.FindKernelPanic(), p.to.FindKernelPanic())
-		if crash == "" || figures["crashed_machines"] >= mostCrashes {
+		if crash == "" {
+			if m.outcome != "" {
+				p.moves = append(p.moves, m)
+			}
 			return err
 		}
+
 		fmt.Fprintln(os.Stderr, crash)
 		crash, _, _ = strings.Cut(crash, "\n")
-		p.table, p.figures = table+fmt.Sprintf("| %v | none: %s | | made again on new machines |\n", f, strings.TrimSpace(crash)), figures
-		p.figures["crashed_machines"]++
+		if countMoves(p.moves)[crashedMachines] >= mostCrashes {
+			return errors.Join(fmt.Errorf("too many machines have crashed, so run the part again: %s", crash), err)
+		}
+		p.moves = append(p.moves, move{fault: f, crash: strings.TrimSpace(crash)})
+
 		if err := p.replaceMachines(ctx); err != nil {
 			return fmt.Errorf("replace a crashed machine: %w", err)
 		}
@@ -253,66 +257,54 @@ func (p *pair) measureContainer(ctx context.Context) (section, error) {
 	return out, cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
 }
 
-// moveGuest moves the guest once, and counts what went wrong.
-func (p *pair) moveGuest(ctx context.Context, f fault) error {
+// moveGuest moves the guest once with the fault of m, and records in m what happens.
+func (p *pair) moveGuest(ctx context.Context, m *move) error {
 	before, err := p.from.WaitTinyCount(ctx, p.guest, 0)
 	requestsBefore, errRequests := machines.SumOutputs(ctx, countRequests, p.from, p.to)
 	if err := errors.Join(err, errRequests, p.from.WaitReady(ctx), p.to.WaitReady(ctx)); err != nil {
 		return err
 	}
+
 	acceptsCommands, _ := machines.SumOutputs(ctx, countRequests, p.from) // it has just worked
 	attempt, err := p.from.StartMigration(ctx, p.guest, p.to)
 	begun := time.Now()
 	var struck time.Time
-	if err == nil && f.daemon != "" {
-		struck, err = p.killDaemon(ctx, f, acceptsCommands)
+	if err == nil && m.fault.daemon != "" {
+		struck, err = p.killDaemon(ctx, m.fault, acceptsCommands)
 	}
 	if err != nil {
 		return err
 	}
+
 	ended, err := p.from.WaitMigration(ctx, p.guest, attempt, func(m api.Migration) bool { return m.Ended != nil && m.Outcome != "unknown" })
 	if err != nil {
 		return err
 	}
-	if p.from.WaitLeases(ctx) != nil || p.to.WaitLeases(ctx) != nil {
-		p.figures["leaked_leases"]++
-	}
-	seconds := time.Since(begun).Seconds()
+	m.outcome, m.reason = ended.Outcome, ended.Reason
+	m.isFaultInTime = ended.Ended.After(struck)
+	m.hasLeakedLease = p.from.WaitLeases(ctx) != nil || p.to.WaitLeases(ctx) != nil
+	m.took = time.Since(begun)
+
 	requests, err := machines.SumOutputs(ctx, countRequests, p.from, p.to)
-	if requests -= requestsBefore; err != nil || requests < 1 {
-		return errors.Join(fmt.Errorf("no order is logged: %+v", ended), err)
+	m.requests = requests - requestsBefore
+	if err != nil || m.requests < 1 {
+		return errors.Join(fmt.Errorf("no request is logged: %+v", ended), err)
 	}
-	p.figures["double_orders"] += float64(requests - 1)
-	switch {
-	case f.daemon == "" && ended.Outcome == "moved":
-		p.figures["incus_migrations"]++
-	case f.daemon != "" && ended.Ended.After(struck):
-		p.figures["incus_faults"]++
+
+	processes, err := p.findGuest(ctx, m, before[len(before)-1])
+	if processes > 0 && err == nil {
+		m.leftover = &leftover{hasAlarm: p.awaitLeftoverAlarm(ctx)}
+		err = p.clearLeftover(ctx, m.leftover)
 	}
-	left, err := p.findGuest(ctx, ended, before[len(before)-1])
-	about := p.describeLeft(ctx, left)
-	if left > 0 && err == nil {
-		var cleared string
-		cleared, err = p.clearLeftover(ctx)
-		about += "; " + cleared
-	}
-	line := fmt.Sprintf("| %v | %s | %.0f | %s |\n", f, ended.Outcome, seconds, about)
-	fmt.Fprint(os.Stderr, line, ended.Reason, "\n")
-	p.table += line
+	fmt.Fprint(os.Stderr, m.formatRow(), m.reason, "\n")
 	return err
 }
 
-// describeLeft says whether the other host has raised an alarm about the processes that it has of the guest.
-func (p *pair) describeLeft(ctx context.Context, processes int) string {
-	if processes == 0 {
-		return "nothing"
-	}
+// awaitLeftoverAlarm reports whether the other host raises an alarm about the processes that it has of the guest.
+func (p *pair) awaitLeftoverAlarm(ctx context.Context) bool {
 	soon, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	if err := p.to.WaitLog(soon, regexp.MustCompile(`alarm="`+p.guest+` is on .* has left process`)); err != nil {
-		return "a QEMU, WITHOUT an alarm"
-	}
-	return "a QEMU, with an alarm"
+	return p.to.WaitLog(soon, regexp.MustCompile(`alarm="`+p.guest+` is on .* has left process`)) == nil
 }
 
 // killDaemon kills a daemon, once the source's agent has sent more than a number of orders. It returns
@@ -335,13 +327,13 @@ func (p *pair) killDaemon(ctx context.Context, f fault, requests int) (time.Time
 }
 
 // findGuest checks that the guest counts on where its agent says, and returns how many processes the other host has.
-func (p *pair) findGuest(ctx context.Context, m api.Migration, before int) (left int, err error) {
+func (p *pair) findGuest(ctx context.Context, m *move, before int) (left int, err error) {
 	member, isRunning, err := p.from.LocateInstance(ctx, p.guest)
 	if err != nil {
 		return 0, err
 	}
-	if hasMoved := member == p.to.Name(); isRunning && hasMoved != (m.Outcome == "moved") {
-		return 0, fmt.Errorf("the guest is on %s, and its agent says: %+v", member, m)
+	if hasMoved := member == p.to.Name(); isRunning && hasMoved != m.hasMoved() {
+		return 0, fmt.Errorf("the guest is on %s, and its agent says: %s: %s", member, m.outcome, m.reason)
 	} else if hasMoved {
 		p.from, p.to = p.to, p.from
 	}
@@ -353,11 +345,11 @@ func (p *pair) findGuest(ctx context.Context, m api.Migration, before int) (left
 	}
 	switch {
 	case err != nil || !isRunning:
-		p.figures["lost_vms"]++
+		m.isLost = true
 		fmt.Fprintln(os.Stderr, "the guest does not count on:", err)
 		p.printLogs(ctx)
-	case counts[len(counts)-1] <= before || m.Outcome == "moved" && slices.Contains(counts, 0) && counts[0] != 0:
-		p.figures["cold_moves"]++
+	case counts[len(counts)-1] <= before || m.hasMoved() && slices.Contains(counts, 0) && counts[0] != 0:
+		m.isCold = true
 	}
 	return machines.SumOutputs(ctx, "pgrep -c qemu-system || true", p.to)
 }

@@ -14,19 +14,24 @@
 //   - replies: how the driver reads the replies of a real node
 //
 // With -doc it writes tests/bench/results/managers.md. With -out the parts can be run one by one, and the page
-// says which it has.
+// says which it has. The command fails if a guest is harmed, an expectation is not met or a case cannot be played,
+// also in a part that -out has kept from an earlier run.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
+	"fmt"
 	"regexp"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
 	"headroom/tests/bench/runner"
 	"headroom/tests/machines"
+	"headroom/tests/proxmox"
 )
 
 type options struct {
@@ -54,7 +59,7 @@ func runBenchmark() {
 	flag.StringVar(&o.schema, "schema", "", "a `file` with the methods of Proxmox VE's API; without it, proxmox_schema_errors is null")
 	flag.StringVar(&o.replies, "replies", "", "a `directory` with replies of a real node of Proxmox VE; without it, real_replies_misread is null")
 	flag.StringVar(&o.release, "release", string(machines.TrixieIncus), "of the machines with Incus; "+string(machines.TrixieIncus7)+" has Incus 7")
-	flag.StringVar(&o.out, "out", "", "add each part that has ended without an error to this `file`; page and figures cover all that it has")
+	flag.StringVar(&o.out, "out", "", "add each part to this `file`; page, figures and exit code cover the last result of each part in it")
 	flag.IntVar(&o.migrations, "moves", 10, "number of migrations on Incus in which nothing fails")
 	flag.UintVar(&o.clusters, "clusters", 200, "number of random clusters")
 	flag.Uint64Var(&o.firstSeed, "first", 40001, "seed of the first random cluster")
@@ -65,7 +70,9 @@ func runBenchmark() {
 }
 
 func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string]*float64, error) {
-	isPartial := o.match.String() != ""
+	if err := o.checkSelection(run.IsChosen, run.IsWhole()); err != nil {
+		return nil, err
+	}
 	all, err := readResults(o.out)
 	if err != nil {
 		return nil, err
@@ -73,21 +80,22 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string
 	run.Page.AddEarlierRuns(all.timeOf(func(part string) bool { return !run.IsChosen(part) }))
 	measurePart := func(part string, measure func() (result, error)) {
 		run.MeasurePart(ctx, part, func() error {
-			begun := time.Now()
-			r, err := measure()
-			r.Part, r.Commit, r.Seconds = part, run.Page.Commit(), time.Since(begun).Seconds()
-			if all[part] = r; err != nil || ctx.Err() != nil || isPartial || o.out == "" {
-				return err
+			all[part] = timePart(part, run.Page.Commit(), measure)
+			if ctx.Err() != nil || o.isPartial() || o.out == "" {
+				return nil
 			}
-			return r.appendTo(o.out)
+			return all[part].appendTo(o.out)
 		})
 	}
+
 	// The situations mostly wait, so they are played beside Incus. The hundred processes of the
 	// part "calls" are not: emulated members need those cores for their heartbeats.
-	situations := sync.OnceValues(func() (result, error) { return playSituations(ctx, o) })
-	var mock sync.WaitGroup
+	situations := sync.OnceValues(func() (result, error) {
+		return o.measureOnMock(ctx, func(c *proxmox.Cluster) (result, error) { return playSituations(ctx, o, c) })
+	})
+	var beside sync.WaitGroup
 	if run.IsChosen("proxmox") && run.IsChosen("calm", "advice", "incus") {
-		mock.Go(func() { _, _ = situations() }) // the part "proxmox" takes them
+		beside.Go(func() { _, _ = situations() }) // the part "proxmox" takes them
 	}
 	var incus incusCluster
 	for i, measure := range []func(*pair, context.Context) (result, error){(*pair).measureCalm, (*pair).followAdvice, (*pair).measureMigrations} {
@@ -100,15 +108,69 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string
 		})
 	}
 	errDown := incus.stopMachines()
-	mock.Wait()
+	beside.Wait()
 	measurePart("clusters", func() (result, error) { return playClusters(ctx, o) })
 	measurePart("proxmox", situations)
-	measurePart("calls", func() (result, error) { return countCalls(ctx, o) })
-	measurePart("copies", func() (result, error) { return timeCopies(ctx, o) })
+	measurePart("calls", func() (result, error) {
+		return o.measureOnMock(ctx, func(c *proxmox.Cluster) (result, error) { return countCalls(ctx, c) })
+	})
+	measurePart("copies", func() (result, error) {
+		return o.measureOnMock(ctx, func(c *proxmox.Cluster) (result, error) { return timeCopies(ctx, c) })
+	})
 	if o.replies != "" {
 		measurePart("replies", func() (result, error) { return readReplies(ctx, o.replies) })
 	}
-	run.LacksSections = isPartial || !all.isWhole() && o.out == ""
+
+	run.LacksSections = o.isPartial() || !all.isWhole() && o.out == ""
 	all.addSections(run.Page)
-	return all.mergeFigures(), errDown
+	return all.mergeFigures(), errors.Join(all.judge(), errDown)
+}
+
+// timePart measures a part, and keeps its error in the result.
+func timePart(part, commit string, measure func() (result, error)) result {
+	begun := time.Now()
+	r, err := measure()
+	r.Part, r.Commit, r.Seconds = part, commit, time.Since(begun).Seconds()
+	if err != nil {
+		r.Failure = err.Error()
+	}
+	return r
+}
+
+func (o *options) isPartial() bool { return o.match.String() != "" }
+
+// checkSelection refuses flags with which a run would pass although it plays nothing.
+func (o *options) checkSelection(isChosen func(parts ...string) bool, isWhole bool) error {
+	switch {
+	case !isWhole && isChosen("replies") && o.replies == "":
+		return errors.New("-only replies needs -replies DIR")
+	case isChosen("clusters") && o.clusters == 0:
+		return errors.New("-clusters must be at least 1")
+	case o.isPartial() && !slices.ContainsFunc(listCases(isChosen), o.match.MatchString):
+		return fmt.Errorf("-match %s selects no case of the parts advice, incus and proxmox that are chosen", &o.match)
+	}
+	return nil
+}
+
+// listCases returns the names that -match selects from.
+func listCases(isChosen func(parts ...string) bool) (names []string) {
+	if isChosen("advice") {
+		for _, c := range adviceCases {
+			names = append(names, advicePrefix+c.name)
+		}
+	}
+	if isChosen("incus") {
+		for _, s := range settings {
+			names = append(names, s.name)
+		}
+		for _, f := range slices.Concat([]fault{{}}, agentFaults, incusdFaults) {
+			names = append(names, f.String())
+		}
+	}
+	if isChosen("proxmox") {
+		for _, s := range proxmox.Situations() {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }

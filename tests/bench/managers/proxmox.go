@@ -9,51 +9,67 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"headroom/tests/proxmox"
 )
 
-func playSituations(ctx context.Context, o *options) (_ result, err error) {
+// mock is the part of proxmox.Cluster that plays situations.
+type mock interface {
+	Play(context.Context, proxmox.Situation) error
+	SchemaErrors() []string
+}
+
+// measureOnMock calls measure with a new mock, and removes that afterwards. It fails if the real API would refuse a request.
+func (o *options) measureOnMock(ctx context.Context, measure func(*proxmox.Cluster) (result, error)) (result, error) {
 	c, down, err := proxmox.Up(ctx, o.bin, o.schema)
 	if err != nil {
 		return result{}, err
 	}
-	defer func() { err = errors.Join(err, down()) }()
+	r, err := measure(c)
+	return r, errors.Join(err, judgeRequests(c), down())
+}
+
+func judgeRequests(c mock) error {
+	refused := slices.Compact(slices.Sorted(slices.Values(c.SchemaErrors())))
+	if len(refused) > 0 {
+		return fmt.Errorf("the real API would refuse these requests: %q", refused)
+	}
+	return nil
+}
+
+func playSituations(ctx context.Context, o *options, c mock) (result, error) {
+	var failures []error
 	figures := map[string]float64{"proxmox_wrong": 0}
 	table := "| situation | result |\n| --- | --- |\n"
 	for _, s := range proxmox.Situations() {
 		if !o.match.MatchString(s.Name) || ctx.Err() != nil {
 			continue
 		}
+
 		begun, verdict := time.Now(), "right"
 		figures["proxmox_situations"]++
 		if err := c.Play(ctx, s); err != nil {
 			figures["proxmox_wrong"]++
 			verdict = "WRONG"
+			failures = append(failures, fmt.Errorf("%s: %w", s.Name, err))
 			fmt.Fprintln(os.Stderr, err)
 		}
 		fmt.Fprintf(os.Stderr, "%s: %s, %.0f s\n", s.Name, verdict, time.Since(begun).Seconds())
 		table += fmt.Sprintf("| %s | %s |\n", s.Name, verdict)
 	}
-	for _, request := range c.SchemaErrors() {
-		fmt.Fprintln(os.Stderr, "against the schema:", request)
-	}
+
 	if o.schema != "" {
 		figures["proxmox_schema_errors"] = float64(len(c.SchemaErrors()))
 	}
 	return result{Figures: figures, Sections: []section{{"A mock of Proxmox VE",
 		"The result is \"right\" if the agents give the expected output, request the expected number of migrations and leak no lease, " +
-			"and the guest keeps running on the expected node.", table}}}, nil
+			"and the guest keeps running on the expected node.", table}}}, errors.Join(failures...)
 }
 
-func countCalls(ctx context.Context, o *options) (_ result, err error) {
+func countCalls(ctx context.Context, c *proxmox.Cluster) (result, error) {
 	const guests, calm = 100, 2 * time.Minute
-	c, down, err := proxmox.Up(ctx, o.bin, o.schema)
-	if err != nil {
-		return result{}, err
-	}
-	defer func() { err = errors.Join(err, down()) }()
 	calls, err := c.CountCalls(ctx, guests, calm)
 	if err != nil {
 		return result{}, err
@@ -68,13 +84,8 @@ func countCalls(ctx context.Context, o *options) (_ result, err error) {
 				calm, ready, calls.AtStart, calls.InCalm, calls.WithMigration)}}}, nil
 }
 
-func timeCopies(ctx context.Context, o *options) (_ result, err error) {
+func timeCopies(ctx context.Context, c *proxmox.Cluster) (result, error) {
 	const told, slower, firstCounted = 5e9 / 8, 10, 3
-	c, down, err := proxmox.Up(ctx, o.bin, o.schema)
-	if err != nil {
-		return result{}, err
-	}
-	defer func() { err = errors.Join(err, down()) }()
 	copies, err := c.TimeCopies(ctx, []int{512, 768, 384, 1024, 640}, told, slower)
 	if err != nil {
 		return result{}, err
@@ -102,9 +113,13 @@ func readReplies(ctx context.Context, dir string) (result, error) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-tags=libvirt_dlopen,replies", "-count=1", "-v", "-run=^TestRealReplies$",
 		"headroom/agent/internal/driver/proxmox")
 	cmd.Env = append(os.Environ(), "HEADROOM_REPLIES="+dir)
-	out, err := cmd.CombinedOutput()
+	return judgeReplies(cmd.CombinedOutput())
+}
+
+// judgeReplies takes the output and the error of go test.
+func judgeReplies(out []byte, err error) (result, error) {
 	all, right := bytes.Count(out, []byte("=== RUN   TestRealReplies/")), bytes.Count(out, []byte("--- PASS: TestRealReplies/"))
-	if err != nil || all == 0 {
+	if err != nil || all == 0 || right < all {
 		err = fmt.Errorf("%d of %d replies are read right: %s", right, all, out)
 	}
 	if all == 0 {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,6 +17,8 @@ type result struct {
 	Seconds  float64            `json:"seconds"`
 	Sections []section          `json:"sections"`
 	Figures  map[string]float64 `json:"figures"`
+	// Failure names the cases that went wrong. It is empty if the part has passed.
+	Failure string `json:"failure,omitempty"`
 }
 
 // section is one table of the page.
@@ -47,6 +50,17 @@ func (all results) timeOf(counts func(part string) bool) (sum time.Duration) {
 		}
 	}
 	return sum
+}
+
+// judge returns an error for each part that has failed.
+func (all results) judge() error {
+	var failures []error
+	for _, part := range parts {
+		if all[part].Failure != "" {
+			failures = append(failures, fmt.Errorf("%s: %s", part, all[part].Failure))
+		}
+	}
+	return errors.Join(failures...)
 }
 
 // isWhole reports whether no part is missing but the replies, which not everybody has.
