@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"headroom/tests/internal/executable"
@@ -15,12 +16,29 @@ import (
 	"headroom/tests/require"
 )
 
+// usualSituations are played unless -situations selects others.
+var usualSituations = []string{
+	"an operator moves a guest",
+	"HA would fail back",
+	"the source's agent is down until a migration has ended",
+	"a container is restarted",
+	"the quorum needs every vote",
+	"Ceph is degraded",
+	"the guest shuts down during its copy",
+}
+
 var (
-	situations = flag.String("situations", "^(an operator moves a guest|HA would fail back|the source's agent is away .*|a container is restarted|"+
-		"the quorum needs every vote|Ceph is degraded|the guest shuts down during its copy)$",
-		"regular expression for the situations to play")
+	situations = flag.String("situations", "^("+strings.Join(usualSituations, "|")+")$", "regular expression for the situations to play")
 	schemaFile = flag.String("schema", "", "file with the methods of the real API")
 )
+
+func TestUsualNamesExist(t *testing.T) {
+	for _, name := range usualSituations {
+		if !slices.ContainsFunc(Situations(), func(s Situation) bool { return s.Name == name }) {
+			t.Errorf("there is no situation %q: correct its name in usualSituations", name)
+		}
+	}
+}
 
 // TestSituations plays a few situations. `make bench-managers` plays all.
 func TestSituations(t *testing.T) {
