@@ -1,6 +1,11 @@
 package main
 
-import "headroom/tests/lab"
+import (
+	"fmt"
+	"strings"
+
+	"headroom/tests/lab"
+)
 
 // definitions are the situations about what a VM's definition names on its host, and about what
 // libvirt keeps beside it.
@@ -10,6 +15,8 @@ var definitions = []situation{
 		"<sysinfo type='fwcfg'><entry name='opt/org.example/key'>"+password+"</entry></sysinfo><os><smbios mode='sysinfo'/>")},
 	{name: "a smart card through SPICE",
 		vm: change(`model="none"`, `model="piix3-uhci"`, "</devices>", lab.SPICEConsole+"<smartcard mode='passthrough' type='spicevmc'/></devices>")},
+	{name: "a port on the network", vm: withListener(4555), wantDestination: "ss -ltnH | grep 127.0.0.1:4555"},
+	{name: "an argument for QEMU", vm: withArguments("-no-reboot"), wantDestination: "virsh dumpxml $vm | grep 'arg value=.-no-reboot'"},
 	{name: "no security label", vm: change("</devices>", "</devices><seclabel type='none' model='none'/>")},
 	{name: "an image in a directory that only the operator knows to be shared", source: "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw")},
 	{name: "firmware variables with the VM's former name",
@@ -38,9 +45,9 @@ var definitions = []situation{
 		vm:           device("<graphics type='vnc' autoport='yes' listen='127.0.0.1'/><video><model type='vga'/></video>"),
 		source:       `a=$(getent hosts h0 | cut -d' ' -f1); ` + editAndRestart("s/127.0.0.1/$a/"),
 		adviceSource: editAndRestart("/<graphics\\|<listen/s/'[0-9]*\\.[0-9.]*'/'127.0.0.1'/")},
-	{name: "an argument for QEMU", obstacle: "<qemu:commandline>", vm: change("</devices>",
-		"</devices><commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'><arg value='-no-reboot'/></commandline>"),
-		adviceSource: editAndRestart("/<qemu:commandline/,/<.qemu:commandline/d")},
+	{name: "a drive among QEMU's arguments", obstacle: "<qemu:commandline> has the option -drive",
+		vm:     withArguments("-drive", "if=none,driver=null-co"),
+		advice: acceptFindings, wantDestination: "virsh dumpxml $vm | grep driver=null-co"},
 	// On GlusterFS QEMU does not always get the lock of the overlay that it has just made.
 	{name: "a transient disk", obstacle: "transient disk", source: "truncate -s 1M $vouched/$vm-2.raw; " +
 		attachXML("<disk type='file'><source file='$vouched/$vm-2.raw'/><target dev='vdb' bus='virtio'/><transient/></disk>")},
@@ -48,14 +55,13 @@ var definitions = []situation{
 		source:      "grep host_uuid " + libvirtdConf + " > $vouched/uuid",
 		destination: "sed -i /host_uuid/d " + libvirtdConf + "; cat $vouched/uuid >> " + libvirtdConf, prepare: restartLibvirtd(1),
 		adviceDestination: newHostUUID, advice: restartLibvirtd(1), undoDestination: newHostUUID, undo: restartLibvirtd(1)},
-	// An emulated processor does not start with invtsc.
-	{name: "the CPU feature invtsc for its next start", obstacle: "add <timer name='tsc' frequency='HERTZ'/>",
-		source:       editDefinition("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
-		adviceSource: editDefinition("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
+	// Only a QEMU that runs with invtsc cannot migrate, and an emulated processor does not have it.
+	{name: "the CPU feature invtsc for its next start", source: editDefinition("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
+		wantDestination: "virsh dumpxml --inactive $vm | grep \"require' name='invtsc\""},
 	// Without a graphics card QEMU does not start with 3D.
-	{name: "3D graphics for its next start", obstacle: "switch accel3d and gl off", vm: device(lab.SPICEConsole),
-		source:       editDefinition(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
-		adviceSource: editAndRestart("s/accel3d='yes'/accel3d='no'/; s/<gl enable='yes'[^>]*>/<gl enable='no'\\/>/")},
+	{name: "3D graphics for its next start", obstacle: "its 3D graphics need a GPU of the host", vm: device(lab.SPICEConsole),
+		source: editDefinition(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
+		advice: acceptFindings, wantDestination: "virsh dumpxml --inactive $vm | grep accel3d=.yes"},
 	{name: "its console's port is in use there", obstacle: "autoport='yes'",
 		vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
 		adviceSource: editAndRestart("s/port='5977' autoport='no'/autoport='yes'/")},
@@ -107,6 +113,18 @@ var attachEncrypted = "qemu-img create -f luks --object secret,id=key,file=/run/
 	attachXML("<disk type='file'><source file='$images/$vm.luks'><encryption format='luks'><secret type='passphrase' uuid='"+
 		secretID+"'/></encryption></source>"+
 		"<target dev='vdb' bus='virtio'/></disk>")
+
+// withListener returns a VM whose parallel port listens on a TCP port of its host.
+func withListener(port int) lab.VMOptions {
+	const parallel = "<parallel type='tcp'><source mode='bind' host='127.0.0.1' service='%d'/><protocol type='raw'/><target port='0'/></parallel>"
+	return device(fmt.Sprintf(parallel, port))
+}
+
+// withArguments returns a VM with more arguments for QEMU.
+func withArguments(arguments ...string) lab.VMOptions {
+	list := "<arg value='" + strings.Join(arguments, "'/><arg value='") + "'/>"
+	return change("</devices>", "</devices><commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'>"+list+"</commandline>")
+}
 
 func attachXML(device string) string {
 	return `echo "` + device + `" > /run/$vm.xml; virsh attach-device $vm /run/$vm.xml --live --config`

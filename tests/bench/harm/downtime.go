@@ -44,14 +44,13 @@ var measurements = map[string]func(*downtime, context.Context, *cluster.Cluster)
 
 func (b *bench) measureDowntimes(ctx context.Context) (errs error) {
 	for _, name := range slices.Sorted(maps.Keys(measurements)) {
-		if !b.results.IsDue(name) {
-			continue
-		}
-		var measured result
-		err := measurements[name](&measured.Downtime, ctx, b.cluster)
-		if err == nil {
-			err = b.results.Add(name, measured)
-		}
+		err := b.results.playIfDue(ctx, name, func() (result, error) {
+			measured := result{Outcome: "measured"}
+			if err := measurements[name](&measured.Downtime, ctx, b.cluster); err != nil {
+				return result{}, err
+			}
+			return measured, nil
+		})
 		errs = errors.Join(errs, err)
 	}
 	return errs

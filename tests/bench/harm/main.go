@@ -7,6 +7,9 @@
 // breakdowns.go, play.go plays one of them, and downtime.go has the cases "downtime" and "viewer".
 // The last line of the output is one JSON object. With -doc the command also writes
 // tests/bench/results/harm.md. With -out and -limit it runs in parts.
+//
+// The command fails, and names the cases, unless each selected case was played and met its expectation.
+// verdict.go decides that. The downtimes are figures, and fail no run.
 package main
 
 import (
@@ -20,7 +23,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"headroom/tests/bench/runner"
 	"headroom/tests/cluster"
@@ -35,13 +37,18 @@ type figures struct {
 }
 
 func main() {
-	var b bench
+	b := bench{results: newResults()}
 	flag.StringVar(&b.program, "bin", "bin/headroom", "the headroom `program`")
 	b.results.DefineFlags()
 	runner.Main(runner.Benchmark[figures]{Name: "harm", Title: "Harm", Summary: pageSummary, Measure: b.measureHarm})
 }
 
 func (b *bench) measureHarm(ctx context.Context, run *runner.Run) (_ figures, err error) {
+	names := listCaseNames()
+	if !slices.ContainsFunc(names, b.results.Match.MatchString) {
+		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/harm.md lists them", &b.results.Match)
+	}
+
 	if err := errors.Join(lab.StorageAvailable(), b.results.Load(run.Page)); err != nil {
 		return figures{}, err
 	}
@@ -49,12 +56,13 @@ func (b *bench) measureHarm(ctx context.Context, run *runner.Run) (_ figures, er
 	if err := b.startLab(ctx); err != nil {
 		return figures{}, err
 	}
-	err = errors.Join(b.playAll(ctx), b.results.EndRun())
+	err = errors.Join(b.playAll(ctx), b.results.EndRun(), b.results.checkPassed(names))
+
 	sum := b.results.sum()
 	run.Page.ShowSection("Totals", sumsSummary, sum.Counts.table())
 	run.Page.ShowSection("Downtime", "The time in which a migrating VM runs on neither host.", sum.Downtime.table())
 	b.results.showOutcomes(run.Page)
-	run.LacksSections = !b.isComplete()
+	run.LacksSections = slices.ContainsFunc(names, b.results.IsOpen)
 	return figures{sum.Counts, sum.Downtime.figures()}, err
 }
 
@@ -67,26 +75,26 @@ const sumsSummary = "In some situations the VM must migrate. In others the migra
 	"where possible, the benchmark applies the suggested remedy, and the VM must then migrate. " +
 	"In the rest, a component fails during the migration. A refusal is late if `headroom doctor` had reported that the VM can migrate. " +
 	"A password is planted in definitions and settings, and searched for in logs, output and metrics. " +
-	"All rows except the first three should be 0."
+	"All rows except the first three must be 0."
 
 // bench is the lab, and what was found out in it.
 type bench struct {
 	lab     *lab.Lab
 	cluster *cluster.Cluster
 	program string
-	results results
+	results *results
 	vms     atomic.Int32 // how many were made
 	// settings are those of the agents for the present list of situations.
 	settings map[string]string
 }
 
-// isComplete reports whether all situations and measurements have a result.
-func (b *bench) isComplete() bool {
-	names := slices.Collect(maps.Keys(measurements))
+// listCaseNames returns the names of all measurements and situations.
+func listCaseNames() []string {
+	names := slices.Sorted(maps.Keys(measurements))
 	for _, s := range slices.Concat(migrations, obstacles, networks, definitions, largeVMs, breakdowns) {
 		names = append(names, s.name)
 	}
-	return !slices.ContainsFunc(names, b.results.IsOpen)
+	return names
 }
 
 // quota is the CPU capacity of each host in cores, whatever else runs on the machine.
@@ -189,19 +197,8 @@ func (b *bench) playList(ctx context.Context, list []situation, n int) error {
 	for lane := range n {
 		wg.Go(func() {
 			for s := range next {
-				if !b.results.IsDue(s.name) || ctx.Err() != nil {
-					continue
-				}
-				begun := time.Now()
-				played, err := b.play(ctx, s)
-				if err == nil {
-					err = b.results.Add(s.name, played)
-				}
-				if err != nil {
-					played.Outcome = "NOT PLAYED: " + err.Error()
-					errs[lane] = errors.Join(errs[lane], fmt.Errorf("%s: %w", s.name, err))
-				}
-				fmt.Fprintf(os.Stderr, "%4.0f s  %s: %s\n", time.Since(begun).Seconds(), s.name, played.Outcome)
+				err := b.results.playIfDue(ctx, s.name, func() (result, error) { return b.play(ctx, s) })
+				errs[lane] = errors.Join(errs[lane], err)
 			}
 		})
 	}

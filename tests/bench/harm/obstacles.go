@@ -65,9 +65,8 @@ var obstacles = []situation{
 		vm: device("<shmem name='harm'><model type='ivshmem-plain'/><size unit='M'>4</size></shmem>")},
 	{name: "a network card that QEMU itself connects", obstacle: "whose connections would not survive",
 		vm: device("<interface type='user'><model type='virtio'/></interface>")},
-	{name: "a port on the network", obstacle: "opens a network connection or port",
-		vm:           device("<parallel type='tcp'><source mode='bind' host='127.0.0.1' service='4555'/><protocol type='raw'/><target port='0'/></parallel>"),
-		adviceSource: editAndRestart("/<parallel/,/<.parallel/d")},
+	{name: "a privileged port on the network", obstacle: "opens a network connection or port", vm: withListener(555),
+		advice: acceptFindings, wantDestination: "ss -ltnH | grep 127.0.0.1:555"},
 	{name: "larger than the other host's free memory", obstacle: "of memory, ", vm: lab.VMOptions{Memory: machineMemory()}},
 
 	{name: "its QEMU hangs", obstacle: "monitor has not answered", prepare: func(ctx context.Context, p *play) error {

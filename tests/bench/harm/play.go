@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -68,6 +69,8 @@ type play struct {
 	client     *client
 	viewer     io.Closer
 	offNetwork error
+	// hasBrokenDown means that destroy was called. Only then may the VM of a breakdown stay.
+	hasBrokenDown bool
 }
 
 const (
@@ -116,13 +119,13 @@ func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
 		p.check(ctx)
 	}
 	if err = errors.Join(err, p.undoAll(context.WithoutCancel(ctx))); err != nil {
-		return result{}, err
+		return p.newResult("not judged"), err // the harm so far must outlast a repetition
 	}
 	if p.refusal != "" { // the obstacle may have kept the VM from working
 		p.check(ctx)
 	}
-	outcome := p.count()
-	return result{Outcome: outcome, Counts: p.counts}, nil
+	p.checkAftermath()
+	return p.newResult(p.judgeDecision()), nil
 }
 
 func (p *play) bringAbout(ctx context.Context) error {
@@ -147,6 +150,24 @@ func (p *play) followAdvice(ctx context.Context) error {
 		return err
 	}
 	return p.move(ctx)
+}
+
+// acceptCommand matches the arguments of the command that a refusal prints for a finding.
+var acceptCommand = regexp.MustCompile("`headroom (accept [^`]+)` on h1")
+
+// acceptFindings runs each such command on the destination.
+func acceptFindings(ctx context.Context, p *play) error {
+	matches := acceptCommand.FindAllStringSubmatch(p.advised, -1)
+	if matches == nil {
+		return fmt.Errorf("the refusal has no command that accepts a finding: %s", p.advised)
+	}
+
+	for _, match := range matches {
+		if _, err := p.cluster.Nodes[1].Headroom(ctx, strings.Fields(match[1])...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // doctorAgrees reports whether `headroom doctor` says that the VM could move to h1.
@@ -193,6 +214,7 @@ func (p *play) move(ctx context.Context) error {
 		if err := p.breakDown(ctx); err != nil {
 			return err
 		}
+		p.hasBrokenDown = true
 	}
 	p.awaitEnd(ctx, attempt)
 	return ctx.Err()
@@ -213,7 +235,7 @@ func (p *play) awaitEnd(ctx context.Context, attempt uint64) {
 		p.refusal = "its copy goes on"
 	}
 	if !isAsWanted {
-		p.harm = append(p.harm, "at no time of its copy: "+p.wantInCopy)
+		p.counts.UnexpectedCopies++
 	}
 	if where, err := p.lab.HostsRunning(p.id); err == nil && len(where) == 1 && where[0].Name() == "h0" {
 		p.refusal = last.Reason
@@ -285,38 +307,46 @@ func (p *play) hasOpenedOther() bool {
 	return err != nil || len(bytes.Trim(b, "\x00")) > 0
 }
 
-// count adds the outcome to the counts, and returns it.
-func (p *play) count() string {
-	lost := p.lostRecords()
-	outcome := "moved"
+// judgeDecision counts whether the VM migrated or stayed as expected, and describes that.
+func (p *play) judgeDecision() string {
+	outcome := "stayed: " + p.refusal
 	switch {
+	case p.refusal == "" && p.obstacle != "":
+		p.counts.MissedRefusals++
+		outcome = fmt.Sprintf("moved; NOT REFUSED: want a reason with %q", p.obstacle)
 	case p.refusal == "":
-		p.counts.MigrationsCompleted++
-		if p.obstacle != "" {
-			p.harm = append(p.harm, "it should have stayed")
-		}
-	case p.obstacle == "" && p.destroy == nil:
+		outcome = "moved"
+	case p.obstacle == "" && !p.hasBrokenDown:
 		p.counts.NeedlessRefusals++
+		outcome += "; NEEDLESS"
 	case !strings.Contains(p.refusal, p.obstacle), p.refusal == "no reason":
 		p.counts.UnexplainedRefusals++
+		outcome += fmt.Sprintf("; UNEXPLAINED: want a reason with %q", p.obstacle)
 	}
-	if p.refusal != "" {
-		outcome = "stayed: " + p.refusal
+
+	if p.refusal == "" {
+		p.counts.MigrationsCompleted++
 	}
 	if p.advised != "" {
 		p.counts.AdviceFollowed++
 		outcome = "stayed: " + p.advised + ". After that was done it " + outcome
 	}
-	if p.counts.NeedlessRefusals > 0 {
-		outcome += "; NEEDLESS"
-	}
-	if p.counts.UnexplainedRefusals > 0 {
-		outcome += fmt.Sprintf("; UNEXPLAINED: want a reason with %q", p.obstacle)
-	}
 	if p.isLate {
 		p.counts.LateRefusals++
 		outcome += "; LATE"
 	}
+	if p.counts.UnexpectedCopies > 0 {
+		outcome += "; UNEXPECTED: at no time of its copy: " + p.wantInCopy
+	}
+	if hasPassword(p.advised + p.refusal) {
+		p.counts.SecretsShown++
+		outcome += "; LEAKED a password"
+	}
+	return outcome
+}
+
+// checkAftermath notes the harm that shows in the guest's connection and on the disks.
+func (p *play) checkAftermath() {
 	if p.offNetwork != nil {
 		p.counts.VMsOffNetwork++
 		p.harm = append(p.harm, "its connection is lost: "+p.offNetwork.Error())
@@ -325,15 +355,19 @@ func (p *play) count() string {
 		p.counts.WrongDiskOpens++
 		p.harm = append(p.harm, "it wrote to another disk")
 	}
-	if lost > 0 {
+	if lost := p.lostRecords(); lost > 0 {
 		p.counts.RecordsLost += lost
 		p.harm = append(p.harm, fmt.Sprintf("%d records are lost", lost))
 	}
+}
+
+// newResult adds the harm to an outcome and to the counts.
+func (p *play) newResult(outcome string) result {
 	if len(p.harm) > 0 {
 		p.counts.VMsHarmed++
 		outcome += "; HARMED: " + strings.Join(p.harm, ", ")
 	}
-	return outcome
+	return result{Outcome: outcome, Counts: p.counts}
 }
 
 // lostRecords counts the records that the VM has written and the disk does not have.

@@ -1,14 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"headroom/tests/cluster"
 )
 
 // password is planted in the VMs' definitions and in the agents' settings. VNC allows 8 characters.
@@ -34,32 +40,51 @@ func (b *bench) siteSettings() map[string]string {
 	}
 }
 
+// hasPassword finds the password however its slash and plus sign are escaped.
+func hasPassword(text string) bool { return strings.Contains(text, "Zk2") }
+
 // countSecrets searches the agents' logs, and what they tell every user, for the password.
+// Each search is a result of its own, because a later run has other logs.
 func (b *bench) countSecrets(ctx context.Context) error {
-	var found counts
+	ctx = context.WithoutCancel(ctx) // an interrupted run keeps its results
+
+	var leaks []string
+	var errs []error
 	for _, n := range b.cluster.Nodes {
-		log, err := os.ReadFile(n.Log())
-		if err != nil {
-			return err
-		}
-		shown := map[string]string{"the log": string(log)}
-		for _, command := range []string{"status", "vms", "migrations", "decisions", "offers", "cluster", "audit"} {
-			if shown[command], err = n.Headroom(ctx, command, "--json"); shown[command] == "" {
-				return fmt.Errorf("search the output for secrets: %w", err)
-			}
-		}
-		if shown["metrics"], err = readMetrics(ctx, n.Socket()); err != nil {
-			return err
-		}
-		for where, text := range shown {
-			if strings.Contains(text, "Zk2") { // however the rest is escaped
-				fmt.Fprintf(os.Stderr, "%s of %s has a password\n", where, n.Host.Name())
-				found.SecretsShown++
+		shown, err := readPublicTexts(ctx, n)
+		errs = append(errs, err)
+
+		for _, where := range slices.Sorted(maps.Keys(shown)) {
+			if hasPassword(shown[where]) {
+				leaks = append(leaks, fmt.Sprintf("%s of %s has a password", where, n.Host.Name()))
 			}
 		}
 	}
-	name := fmt.Sprint("secrets ", len(b.results.ByName())) // each search counts
-	return b.results.Add(name, result{Counts: found})
+
+	found := result{Outcome: strings.Join(leaks, ", "), Counts: counts{SecretsShown: len(leaks)}}
+	if err := errors.Join(errs...); err != nil {
+		found.Failure = fmt.Sprintf("search for secrets: %v; begin again with a new file for -out", err)
+	}
+	return b.results.Add(fmt.Sprint("secrets ", len(b.results.ByName())), found)
+}
+
+// readPublicTexts returns an agent's log, outputs and metrics by name. After an error it returns those that it has.
+func readPublicTexts(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	log, err := os.ReadFile(n.Log())
+	if err != nil {
+		return nil, err
+	}
+	shown := map[string]string{"the log": string(log)}
+
+	for _, command := range []string{"status", "vms", "migrations", "decisions", "offers", "cluster", "audit"} {
+		shown[command], err = n.Headroom(ctx, command, "--json")
+		if shown[command] == "" {
+			return shown, cmp.Or(err, fmt.Errorf("headroom %s prints nothing", command))
+		}
+	}
+
+	shown["metrics"], err = readMetrics(ctx, n.Socket())
+	return shown, err
 }
 
 func readMetrics(ctx context.Context, socket string) (string, error) {
