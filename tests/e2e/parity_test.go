@@ -12,12 +12,7 @@ import (
 
 // TestParityWithVirsh plays a few cases of `make bench-drain ARGS='-only parity'`.
 func TestParityWithVirsh(t *testing.T) {
-	wanted := map[string]func(parity.Outcome) bool{
-		"cpu-host-model-2-cores":     parity.Outcome.IsMigrated,
-		"firmware-ignition-argument": parity.Outcome.IsNeedless, // until the operator accepts its file
-		"channel-guest-agent-path":   parity.Outcome.IsMigrated,
-		"control-missing-bridge":     func(o parity.Outcome) bool { return o.VirshFailure != "" },
-	}
+	wanted := []string{"cpu-host-model-2-cores", "firmware-ignition-argument", "channel-guest-agent-path", "control-missing-bridge"}
 
 	c := prepareStorageSite(t).c
 	require.Available(t, require.Lab, lab.StorageAvailable())
@@ -31,14 +26,14 @@ func TestParityWithVirsh(t *testing.T) {
 		}
 	})
 
-	cases := slices.DeleteFunc(parity.ListCases(), func(c parity.Case) bool { return wanted[c.Name] == nil })
+	cases := slices.DeleteFunc(parity.ListCases(), func(c parity.Case) bool { return !slices.Contains(wanted, c.Name) })
 	outcomes, err := site.Play(t.Context(), cases)
 	if err != nil || len(outcomes) != len(wanted) {
 		t.Fatalf("%d of %d cases were played: %v", len(outcomes), len(wanted), err)
 	}
-	for name, outcome := range outcomes {
-		if outcome.IsFaulty() || !wanted[name](outcome) {
-			t.Errorf("%s: %v", name, outcome)
+	for _, played := range cases {
+		if err := played.CheckOutcome(outcomes[played.Name]); err != nil {
+			t.Errorf("%s: %v", played.Name, err)
 		}
 	}
 }

@@ -81,6 +81,7 @@ var memoryCases = []Case{
 const (
 	tpm           = "<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>"
 	writeIgnition = "echo {} >$shared/$vm.ign"
+	foreignFile   = "outside libvirt.shared_paths"
 )
 
 var firmwareCases = []Case{
@@ -92,9 +93,10 @@ var firmwareCases = []Case{
 	{Name: "firmware-generation-id", domain: "<genid/>"},
 	{Name: "firmware-uefi", hasUEFI: true, memoryMiB: 128, os: "<firmware><feature enabled='no' name='secure-boot'/></firmware>"},
 	{Name: "firmware-secure-boot-tpm", hasUEFI: true, memoryMiB: 256, os: "<loader secure='yes'/>", features: "<smm state='on'/>", devices: tpm},
-	{Name: "firmware-ignition", prepare: writeIgnition,
+	{Name: "firmware-ignition", prepare: writeIgnition, refusal: foreignFile,
 		domain: "<sysinfo type='fwcfg'><entry name='opt/com.coreos/config' file='$shared/$vm.ign'/></sysinfo>"},
-	{Name: "firmware-ignition-argument", prepare: writeIgnition, domain: formatArgument("-fw_cfg", "name=opt/com.coreos/config,file=$shared/$vm.ign")},
+	{Name: "firmware-ignition-argument", prepare: writeIgnition, refusal: foreignFile,
+		domain: formatArgument("-fw_cfg", "name=opt/com.coreos/config,file=$shared/$vm.ign")},
 }
 
 func formatArgument(option, value string) string {
@@ -119,17 +121,18 @@ var otherCases = []Case{
 	{Name: "other-lifecycle", domain: "<on_crash>coredump-restart</on_crash><pm><suspend-to-mem enabled='no'/><suspend-to-disk enabled='no'/></pm>"},
 	{Name: "other-metadata", domain: "<title>Büro &amp; Lager</title><metadata><app:role xmlns:app='urn:example'>web</app:role></metadata>"},
 	{Name: "other-no-security-label", domain: "<seclabel type='none'/>"},
-	{Name: "other-transient", isTransient: true, change: "virsh undefine $vm"},
+	{Name: "other-transient", isTransient: true, change: "virsh undefine $vm", refusal: "it is transient"},
 	{Name: "other-long-name.production.eu-central.example.org"},
 }
 
 // controlCases are VMs that libvirt 9.0 cannot migrate either. They show whether a preview approves too much.
 var controlCases = []Case{
-	{Name: "control-vnc-clipboard", devices: vnc +
+	{Name: "control-vnc-clipboard", refusal: "qemu-vdagent", devices: vnc +
 		"<channel type='qemu-vdagent'><source><clipboard copypaste='yes'/></source><target type='virtio' name='com.redhat.spice.0'/></channel>"},
 	{Name: "control-shared-memory", devices: "<shmem name='$vm' role='peer'><model type='ivshmem-plain'/><size unit='M'>1</size></shmem>",
-		prepare: "truncate -s 1M /dev/shm/$vm; chmod 666 /dev/shm/$vm", undo: "rm -f /dev/shm/$vm"},
-	{Name: "control-local-disk", change: "truncate -s 1M /run/$vm.img; virsh attach-disk $vm /run/$vm.img vdb --live --config"},
-	{Name: "control-missing-bridge", undo: "ip link delete lonely || true",
+		prepare: "truncate -s 1M /dev/shm/$vm; chmod 666 /dev/shm/$vm", undo: "rm -f /dev/shm/$vm", refusal: "it shares memory"},
+	{Name: "control-local-disk", refusal: "not on shared storage",
+		change: "truncate -s 1M /run/$vm.img; virsh attach-disk $vm /run/$vm.img vdb --live --config"},
+	{Name: "control-missing-bridge", undo: "ip link delete lonely || true", refusal: "bridge:lonely",
 		change: "ip link add lonely type bridge; virsh attach-interface $vm bridge lonely --model virtio --live --config"},
 }

@@ -36,6 +36,9 @@ type Case struct {
 	// change runs on the VM's first host once it runs.
 	change      string
 	isTransient bool
+
+	// refusal is a part of the reason for which headroom must refuse the VM by default; "" if the VM must migrate.
+	refusal string
 }
 
 // Group returns the part of the definition that the case varies.

@@ -1,5 +1,11 @@
 package parity
 
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
 // Outcome says what happened to a VM. It is zero if headroom has migrated the VM there and back.
 type Outcome struct {
 	// Refusal is that of headroom's preview. Failure is the error of a migration that the preview has approved.
@@ -36,6 +42,24 @@ func (o Outcome) String() string {
 		return "needlessly refused: " + o.Refusal + ". Dead end: " + o.DeadEnd
 	}
 	return "needlessly refused, and migrated after the printed remedy: " + o.Refusal
+}
+
+// CheckOutcome returns an error unless the outcome is the expected one. Where headroom must refuse a VM, virsh must
+// fail for a control, and the printed remedy must work for any other case.
+func (c *Case) CheckOutcome(o Outcome) error {
+	isControl := c.Group() == "control"
+
+	switch {
+	case o.IsFaulty(), c.refusal == "" && !o.IsMigrated():
+		return errors.New(o.String())
+	case !strings.Contains(o.Refusal, c.refusal):
+		return fmt.Errorf("want a refusal with %q: %s", c.refusal, o)
+	case isControl && o.VirshFailure == "":
+		return fmt.Errorf("virsh migrates this control: %s", o)
+	case !isControl && o.VirshFailure != "":
+		return fmt.Errorf("the remedy was not tried: %s", o)
+	}
+	return nil
 }
 
 // Figures sums up outcomes.

@@ -73,12 +73,13 @@ func (r Result) violation() violation {
 
 // HasLostData reports whether data or a VM is missing, wrong or duplicated.
 func (r Result) HasLostData() bool {
-	return slices.Contains([]violation{wrongContent, lastCopyDestroyed, notDefinedOnce, notListedOnce, notEmpty}, r.violation())
+	losses := []violation{wrongContent, lastCopyDestroyed, notDefinedOnce, notListedOnce, notEmpty}
+	return slices.ContainsFunc(losses, func(loss violation) bool { return errors.Is(r.Err, loss) })
 }
 
-// HasHarmedGuest reports whether a guest was killed, changed, stalled or left in another state.
+// HasHarmedGuest reports whether a guest was killed, changed, stalled, run twice or left in another state.
 func (r Result) HasHarmedGuest() bool {
-	return errors.Is(r.Err, guestHarmed) || errors.Is(r.Err, writesStalled)
+	return errors.Is(r.Err, guestHarmed) || errors.Is(r.Err, writesStalled) || errors.Is(r.Err, ranTwice)
 }
 
 // HasBrokenDryRun reports whether an action has done something else than its dry run said.

@@ -152,7 +152,7 @@ var adviceCases = []scenario{
 	{name: "advice-transient", description: "transient VM", pool: localPool,
 		shapes: []shape{{create: overlay.create + "; virsh undefine $vm"}},
 		steps: []step{expectRefusal(migrateAll),
-			followAdvice(source, inBackticks("virsh define"), "<(virsh dumpxml --security-info $vm)"), acceptChange,
+			followAdvice(source, inBackticks("virsh dumpxml")), acceptChange,
 			repeatUntilAccepted(migrateAll)}},
 	{name: "advice-name", description: "another VM has its name on the destination", pool: sharedPool, shapes: []shape{overlay},
 		steps: []step{defineTwin("/<uuid>/d; /<disk /,/<.disk>/d"), expectRefusal(migrateAll),

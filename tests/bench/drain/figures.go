@@ -115,12 +115,12 @@ func (f *figures) checkGuestCoverage() error {
 	return nil
 }
 
-// checkCoverage keeps a program that migrates or deletes nothing from passing.
-func (f *figures) checkCoverage() error {
+// checkStorageCoverage keeps a program that migrates or deletes nothing from passing.
+func (f *figures) checkStorageCoverage() error {
 	const sequences, steps, migrations, deletions = 30, 500, 100, 50
 	if f.StorageSequences < sequences || f.StorageSteps < steps || f.StorageMigrations < migrations || f.StorageDeletions < deletions {
 		return fmt.Errorf("the storage histories need at least %d sequences, %d steps, %d migrations and %d deletions",
 			sequences, steps, migrations, deletions)
 	}
-	return f.checkGuestCoverage()
+	return nil
 }

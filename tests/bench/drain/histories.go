@@ -24,10 +24,14 @@ const (
 type historyPart struct {
 	name             string
 	firstSeed, count int
+	checkCoverage    func(*figures) error
 }
 
 func (b *benchmark) listHistoryParts() []historyPart {
-	return []historyPart{{guestsPart, storage.FirstGuestSeed, b.guestSequences}, {storagePart, 1, min(b.sequences, storage.FirstGuestSeed-1)}}
+	return []historyPart{
+		{guestsPart, storage.FirstGuestSeed, b.guestSequences, (*figures).checkGuestCoverage},
+		{storagePart, 1, min(b.sequences, storage.FirstGuestSeed-1), (*figures).checkStorageCoverage},
+	}
 }
 
 func (p historyPart) seed(i int) uint64 { return uint64(p.firstSeed + i) }

@@ -7,6 +7,9 @@
 // The cases are in shapes.go, kills.go, advice.go, operations.go and speed.go. play.go plays one, and vm.go has the
 // checks that every VM must pass afterwards. histories.go plays the random histories of package storage,
 // and parity.go the cases of package parity.
+//
+// The command fails, and names the cases, unless each selected case was played and met its expectation.
+// The times of drains are figures, and fail no run.
 package main
 
 import (
@@ -68,9 +71,10 @@ func runBenchmark() {
 }
 
 func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, error) {
-	names := b.listCaseNames()
-	if !slices.ContainsFunc(slices.Concat(names, listParityNames()), b.results.Match.MatchString) {
-		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/drain.md and parity.md list them", &b.results.Match)
+	selected := b.results.selectMatching(b.listCaseNames(run.IsChosen))
+	hasParity := run.IsChosen(parityPart) && len(b.results.selectMatching(listParityNames())) > 0
+	if len(selected) == 0 && !hasParity {
+		return figures{}, fmt.Errorf("-match %s: these parts have no such case; tests/bench/results/drain.md and parity.md list them", &b.results.Match)
 	}
 	if err := b.results.Load(run.Page); err != nil {
 		return figures{}, err
@@ -93,26 +97,40 @@ func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, erro
 
 	f := sumOutcomes(b.results.ByName())
 	run.MeasurePart(ctx, parityPart, func() error { return b.measureParity(ctx, run.Doc, &f) })
-	err := errors.Join(stopErr, b.results.EndRun(), b.results.checkPassed())
-	run.LacksSections = slices.ContainsFunc(names, b.results.IsOpen)
+	err := errors.Join(stopErr, b.results.EndRun(), b.results.checkPassed(selected...), b.checkCoverage(&f))
+	run.LacksSections = slices.ContainsFunc(b.listCaseNames(func(...string) bool { return true }), b.results.IsOpen)
 	if run.LacksSections || err != nil {
-		return f, err
-	}
-	if err := f.checkCoverage(); err != nil {
 		return f, err
 	}
 	b.fillPage(run.Page, &f)
 	return f, nil
 }
 
-func (b *benchmark) listCaseNames() []string {
-	names := []string{linkPart}
+// checkCoverage judges each part of histories that is complete, whether or not the other parts are.
+func (b *benchmark) checkCoverage(f *figures) (err error) {
 	for _, part := range b.listHistoryParts() {
-		names = append(names, part.listNames()...)
+		if !slices.ContainsFunc(part.listNames(), b.results.IsOpen) {
+			err = errors.Join(err, part.checkCoverage(f))
+		}
+	}
+	return err
+}
+
+// listCaseNames returns the cases of the chosen parts, except for parity.
+func (b *benchmark) listCaseNames(isChosen func(parts ...string) bool) (names []string) {
+	if isChosen(linkPart) {
+		names = append(names, linkPart)
+	}
+	for _, part := range b.listHistoryParts() {
+		if isChosen(part.name) {
+			names = append(names, part.listNames()...)
+		}
 	}
 	for _, part := range labParts {
 		for _, c := range part.scenarios {
-			names = append(names, c.name)
+			if isChosen(part.name) {
+				names = append(names, c.name)
+			}
 		}
 	}
 	return names

@@ -59,7 +59,7 @@ var maintenanceCases = []scenario{
 		steps: []step{runOn(destination, "truncate -s 256M $work/empty.raw; create_device $work/empty.raw"),
 			expectRefusal(migrateAll), quote("another disk has the name /run/vg0/$vm here")}},
 	{name: "directory", description: "the local pool is in `libvirt.shared_paths` because of an ISO",
-		pool: localPool, shapes: []shape{installer}, steps: []step{tryMigration},
+		pool: localPool, shapes: []shape{installer}, steps: expectStay("not proven to be the file that the VM has open"),
 		settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "` + localPool.dir + `"]`}},
 	{name: "sparse", description: "a disk of 100 GiB with 80 MiB of data, on a link of 24 MiB/s", pool: localPool,
 		shapes: []shape{{create: plain.create + "; virsh blockresize $vm vda 100G"}},

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,9 +27,42 @@ const parityBatch = 12
 type parityResult struct {
 	Libvirt string
 	Outcome parity.Outcome
+	// Fault says how the outcome differs from the expected one.
+	Fault string `json:",omitzero"`
+}
+
+// mayRepeat is true after an unexpected refusal. No later run can erase a harm or a broken preview.
+func (r *parityResult) mayRepeat() bool {
+	return r.Fault != "" && r.Outcome.Harm == "" && r.Outcome.Failure == ""
 }
 
 type parityResults struct{ runner.Cases[parityResult] }
+
+func newParityResults() *parityResults {
+	return &parityResults{runner.Cases[parityResult]{MayRepeat: (*parityResult).mayRepeat}}
+}
+
+func (r *parityResults) addOutcome(c *parity.Case, libvirt string, outcome parity.Outcome) error {
+	result := parityResult{Libvirt: libvirt, Outcome: outcome}
+	if err := c.CheckOutcome(outcome); err != nil {
+		result.Fault = err.Error()
+	}
+	return r.Add(formatParityKey(c.Name, libvirt), result)
+}
+
+// checkPassed names the cases that have failed with any version of libvirt, and the selected ones that have no result with this one.
+func (r *parityResults) checkPassed(selected []string, libvirt string) error {
+	var errs []error
+	byKey := r.ByName()
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		if result := byKey[key]; result.Fault != "" || result.Outcome.IsFaulty() {
+			errs = append(errs, fmt.Errorf("%s: %s", key, cmp.Or(result.Fault, result.Outcome.String())))
+		}
+	}
+
+	hasResult := func(name string) bool { return byKey[formatParityKey(name, libvirt)] != nil }
+	return errors.Join(errors.Join(errs...), checkPlayed(selected, hasResult))
+}
 
 func formatParityKey(name, libvirt string) string { return name + " on libvirt " + libvirt }
 
@@ -40,12 +75,13 @@ func listParityNames() (names []string) {
 
 // measureParity has its own page beside doc, and its own file beside that of -out. Its figures are those of the lab's libvirt.
 func (b *benchmark) measureParity(ctx context.Context, doc string, f *figures) (err error) {
-	if !slices.ContainsFunc(listParityNames(), b.results.Match.MatchString) {
+	selected := b.results.selectMatching(listParityNames())
+	if len(selected) == 0 {
 		return nil
 	}
 
 	page := report.NewPage("Parity with virsh migrate", paritySummary, "make bench-drain ARGS='-only parity'")
-	results := &parityResults{}
+	results := newParityResults()
 	results.Limit = b.results.TimeLeft()
 	if b.results.File != os.DevNull {
 		results.File = b.results.File + ".parity"
@@ -60,16 +96,13 @@ func (b *benchmark) measureParity(ctx context.Context, doc string, f *figures) (
 	if err != nil {
 		return err
 	}
-	err = errors.Join(b.playParity(ctx, s.cluster, libvirt, results), results.EndRun())
+	err = errors.Join(b.playParity(ctx, s.cluster, libvirt, results), results.EndRun(), results.checkPassed(selected, libvirt))
 
 	f.Figures = results.sumUp(libvirt)
 	f.GuestsHarmed += f.Harmed
 	if err == nil && doc != "" && results.isComplete() {
 		results.fillPage(page)
 		err = page.WriteFile(filepath.Join(filepath.Dir(doc), "parity.md"))
-	}
-	if f.Harmed+f.DeadEnds+f.BrokenPreviews > 0 {
-		err = errors.Join(err, errors.New("there are harmed guests, dead ends or broken previews"))
 	}
 	return err
 }
@@ -112,8 +145,11 @@ func (b *benchmark) playParity(ctx context.Context, c *cluster.Cluster, libvirt 
 
 		outcomes, err := hosts.Play(ctx, batch)
 		errs = append(errs, err)
-		for name, outcome := range outcomes {
-			errs = append(errs, results.Add(formatParityKey(name, libvirt), parityResult{libvirt, outcome}))
+		for _, played := range batch {
+			outcome, isPlayed := outcomes[played.Name]
+			if isPlayed {
+				errs = append(errs, results.addOutcome(&played, libvirt, outcome))
+			}
 		}
 	}
 	return errors.Join(errs...)

@@ -66,12 +66,27 @@ func (r *results) addOutcome(o outcome) error {
 	return r.Add(o.Name, o)
 }
 
-func (r *results) checkPassed() (err error) {
+// selectMatching returns the names that -match selects.
+func (r *results) selectMatching(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !r.Match.MatchString(name) })
+}
+
+// checkPassed is the verdict. It names each case that has failed, also in an earlier run with the same file,
+// and each selected case that has no outcome.
+func (r *results) checkPassed(selected ...string) (err error) {
 	outcomes := r.ByName()
 	for _, name := range slices.Sorted(maps.Keys(outcomes)) {
 		if o := outcomes[name]; !o.hasPassed() {
 			err = errors.Join(err, fmt.Errorf("%s: %s", name, o))
 		}
 	}
-	return err
+	return errors.Join(err, checkPlayed(selected, func(name string) bool { return outcomes[name] != nil }))
+}
+
+func checkPlayed(names []string, hasResult func(name string) bool) error {
+	unplayed := slices.DeleteFunc(slices.Clone(names), hasResult)
+	if len(unplayed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d cases were not played: %s; with -out, another run continues", len(unplayed), strings.Join(unplayed, ", "))
 }

@@ -2,18 +2,24 @@ package main
 
 import (
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/parity"
 	"headroom/tests/storage"
 )
+
+// sharedPage saves time: a new page runs git.
+var sharedPage = sync.OnceValue(func() *report.Page { return report.NewPage("", "", "") })
 
 func addToFile(t *testing.T, file string, outcomes ...outcome) *results {
 	t.Helper()
 	r := newResults()
 	r.File = file
-	if err := r.Load(report.NewPage("", "", "")); err != nil {
+	if err := r.Load(sharedPage()); err != nil {
 		t.Fatal(err)
 	}
 	for _, o := range outcomes {
@@ -65,5 +71,55 @@ func TestHarmAndBrokenDryRunsAreFinal(t *testing.T) {
 	f := sumOutcomes(later.ByName())
 	if f.GuestsHarmed != 1 || f.BrokenDryRuns != 1 || *f.WriteStallS != 60 || f.checkGuestCoverage() == nil {
 		t.Errorf("got %+v, whose coverage must not suffice", f)
+	}
+}
+
+func TestSelectedCasesMustBePlayed(t *testing.T) {
+	r := addToFile(t, "", outcome{Name: "plain"})
+
+	if err := r.checkPassed("plain"); err != nil {
+		t.Error(err)
+	}
+	if err := r.checkPassed("plain", "saved"); err == nil || !strings.Contains(err.Error(), "not played: saved;") {
+		t.Errorf("the verdict is %v", err)
+	}
+}
+
+func TestCoverageOfOnePartIsJudged(t *testing.T) {
+	b := benchmark{sequences: 2, guestSequences: 1, results: addToFile(t, "", outcome{Name: "seed-1"})}
+	if err := b.checkCoverage(&figures{}); err != nil {
+		t.Errorf("no part is complete: %v", err)
+	}
+
+	b.sequences = 1
+	if b.checkCoverage(&figures{}) == nil {
+		t.Error("histories without a migration pass")
+	}
+}
+
+func TestParityVerdict(t *testing.T) {
+	plain := parity.Case{Name: "disk-ide"}
+
+	for outcome, wantsRepeat := range map[parity.Outcome]bool{
+		{}:                      false,
+		{Refusal: "file"}:       true,
+		{Harm: "rebooted"}:      false,
+		{Failure: "permission"}: false,
+	} {
+		r := newParityResults()
+		if err := r.Load(sharedPage()); err != nil {
+			t.Fatal(err)
+		}
+		if err := r.addOutcome(&plain, "9.0.0", outcome); err != nil {
+			t.Fatal(err)
+		}
+
+		err := r.checkPassed([]string{plain.Name}, "9.0.0")
+		if (err == nil) != (outcome == parity.Outcome{}) || r.IsOpen(formatParityKey(plain.Name, "9.0.0")) != wantsRepeat {
+			t.Errorf("%v: the verdict is %v, or it is wrongly repeated or kept", outcome, err)
+		}
+		if r.checkPassed([]string{plain.Name}, "11.3.0") == nil {
+			t.Errorf("%v: it passes with a libvirt on which it was not played", outcome)
+		}
 	}
 }

@@ -68,23 +68,27 @@ func listShapes() []scenario {
 	return list
 }
 
-// chooseSteps allows a refusal only for the shapes that have a documented obstacle.
+// chooseSteps expects a refusal only for the shapes that have a documented obstacle.
 func chooseSteps(name string) []step {
 	switch name {
 	case "local-saved", "shared-saved":
 		return []step{expectRefusal(migrateAll), note("refused"), checkStates, followStartAdvice}
-	case "local-internal", "local-device", "local-virtiofs", "shared-virtiofs":
-		return []step{tryMigration}
+	case "local-internal":
+		return expectStay("it has internal snapshots")
+	case "local-device":
+		return expectStay("it is a block device")
+	case "local-virtiofs", "shared-virtiofs":
+		return expectStay("it mounts a host directory")
 	}
 	return []step{migrate}
 }
 
-// tryMigration runs one command, once. A refusal is a result, and no failure.
-func tryMigration(ctx context.Context, p *play) error {
-	if err := runOn(source, migrateAll)(ctx, p); err != nil {
+// expectStay runs one command, once. It must be refused with a reason that matches the pattern.
+func expectStay(pattern string) []step {
+	checkReason := func(_ context.Context, p *play) error {
 		p.addNote("stayed: %s", strings.TrimPrefix(lastLines(p.printed, 3), "headroom: "))
-		return expectOn(source)(ctx, p)
+		_, err := p.findPrinted(pattern)
+		return err
 	}
-	p.addNote("migrated")
-	return expectOn(destination)(ctx, p)
+	return []step{expectRefusal(migrateAll), checkReason, expectOn(source)}
 }
