@@ -52,6 +52,53 @@ func TestOwnHostAcceptsEveryCPU(t *testing.T) {
 	}
 }
 
+// libvirt is the judge: a host must accept a new definition exactly if it starts the VM.
+func TestNewDefinitionIsAcceptedIfItStarts(t *testing.T) {
+	l, hosts := realHosts(t, 1)
+
+	const (
+		missing = "<feature policy='require' name='avx512f'/>"
+		// With check='full', a definition must also name the features that QEMU adds to its model.
+		westmere = "<model>Westmere</model><feature name='pclmuldq'/><feature name='hypervisor'/><feature name='arat'/>"
+	)
+	cpus := []string{
+		"<cpu %s><model>Icelake-Server</model></cpu>",
+		"<cpu %s><model>Unknown</model></cpu>",
+		"<cpu %s>" + westmere + "</cpu>",
+		"<cpu %s>" + westmere + missing + "</cpu>",
+		"<cpu %s>" + westmere + "<feature policy='force' name='avx512f'/></cpu>",
+		"<cpu %s>" + westmere + "<feature policy='forbid' name='popcnt'/></cpu>",
+		"<cpu %s>" + westmere + "<vendor>Intel</vendor></cpu>",
+		"<cpu %s match='strict'>" + westmere + "</cpu>",
+		"<cpu %s match='minimum'><model>Icelake-Server</model></cpu>",
+		"<cpu %s mode='host-model'><model fallback='allow'/></cpu>",
+		"<cpu %s mode='host-model'><model>Icelake-Server</model></cpu>",
+		"<cpu %s mode='host-model'><feature policy='require' name='aes'/></cpu>",
+		"<cpu %s mode='host-model'>" + missing + "</cpu>",
+		"<cpu %s mode='maximum'>" + missing + "</cpu>",
+	}
+
+	for _, check := range []string{"", "check='none'", "check='partial'", "check='full'"} {
+		for _, format := range cpus {
+			cpu := fmt.Sprintf(format, check)
+			text := "<domain type='qemu'><name>new</name><memory unit='MiB'>32</memory>" + cpu +
+				"<os><type arch='x86_64' machine='pc'>hvm</type></os></domain>"
+
+			dom, err := hypervisor.ParseDefinition(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			problems := compareCPU(t, hosts[0], dom)
+
+			const start = `echo "$1" | virsh -q create --paused /dev/stdin; virsh -q destroy new`
+			out, err := l.Host(0).Command(t.Context(), "sh", "-ec", start, "sh", text).CombinedOutput()
+			if (err == nil) != (problems == "") {
+				t.Errorf("%s:\nheadroom says %q\nlibvirt says %q", cpu, problems, out)
+			}
+		}
+	}
+}
+
 func compareCPU(t *testing.T, host *hypervisor.Libvirt, dom hypervisor.Domain) string {
 	cpu := hypervisor.Hardware{Type: dom.Hardware.Type, Arch: dom.Hardware.Arch, CPU: dom.Hardware.CPU}
 	return strings.Join(host.CompareHardware(t.Context(), dom.MachineType, cpu), "; ")

@@ -79,7 +79,11 @@ func (d *Libvirt) fileSize(ctx context.Context, path string) (int64, error) {
 
 // describeCPU returns the model and the features of a processor as XML.
 func describeCPU(x libvirtxml.DomainCPU) string {
-	b, err := xml.Marshal(libvirtxml.DomainCPU{Mode: "custom", Match: "exact", Model: x.Model, Vendor: x.Vendor, Features: x.Features})
+	return formatCPU(libvirtxml.DomainCPU{Mode: "custom", Match: "exact", Model: x.Model, Vendor: x.Vendor, Features: x.Features})
+}
+
+func formatCPU(x libvirtxml.DomainCPU) string {
+	b, err := xml.Marshal(x)
 	if err != nil { // the parts came from XML
 		return ""
 	}
@@ -145,6 +149,7 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 	switch {
 	case err == nil:
 	case isComparisonUnsupported(err):
+	case calls.HasCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && isUncheckedCPU(h.CPU):
 	case calls.HasCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && errors.As(err, &e):
 		out = append(out, safety.NewFeatureError(e.Message).Error())
 	default:

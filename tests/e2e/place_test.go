@@ -49,9 +49,16 @@ func TestPlaceAsksTheHosts(t *testing.T) {
 		"Start files on h2", "not h0: does not have the disk vda")
 	awaitAnswer(t, asked, "place --xml "+writeDefinition(t, c, "fresh", fmt.Sprintf(disk, image+".new")), "No host has the disk")
 
-	modern := writeDefinition(t, c, "modern", `<cpu mode="custom" match="exact"><model fallback="forbid">Icelake-Server</model></cpu>`)
-	if out, err := asked.Headroom(t.Context(), "place", "--xml", modern); err == nil || !strings.Contains(out+err.Error(), "lacks features") {
-		t.Errorf("a CPU model that the emulator lacks: %s%v", out, err)
+	const modern = `<cpu check="%s"><model fallback="forbid">Icelake-Server</model></cpu>`
+	awaitAnswer(t, asked, "place --xml "+writeDefinition(t, c, "unchecked", fmt.Sprintf(modern, "none")), "Start unchecked on")
+	for name, cpu := range map[string]string{
+		"model":   fmt.Sprintf(modern, "partial"),
+		"feature": `<cpu mode="host-model"><feature policy="require" name="avx512f"/></cpu>`,
+	} {
+		out, err := asked.Headroom(t.Context(), "place", "--xml", writeDefinition(t, c, name, cpu))
+		if err == nil || !strings.Contains(out+err.Error(), "lacks features") {
+			t.Errorf("a CPU %s that the emulator lacks: %s%v", name, out, err)
+		}
 	}
 
 	off := writeDefinition(t, c, "off", "")

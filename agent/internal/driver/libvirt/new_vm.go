@@ -15,10 +15,7 @@ type diskFinder interface {
 
 // CompareDefinition returns what a VM that does not run yet would lack here.
 func (d *Driver) CompareDefinition(ctx context.Context, need planner.Need) (problems, missingDisks []string) {
-	h := platform.Hardware{Type: need.Hardware.Type, Arch: need.Hardware.Arch, TPM: need.Hardware.TPM}
-	if cpu := need.Hardware.CPU; strings.Contains(cpu, "<model") { // else it gets the processor of its host
-		h.CPU = cpu
-	}
+	h := platform.Hardware{Type: need.Hardware.Type, Arch: need.Hardware.Arch, TPM: need.Hardware.TPM, CPU: need.Hardware.CPU}
 	finder, hasDisks := d.hv.(diskFinder)
 	for _, disk := range need.Disks {
 		isLocal := disk.Source != "" && !strings.HasPrefix(disk.Identity, platform.NetworkIdentity)
