@@ -14,8 +14,8 @@ const listPaths = "{ for v in $(virsh list --all --name | sort); do virsh domblk
 // newMaintenance returns one round of it. Afterwards the source has the same files as before, and the destination no stale copy.
 func newMaintenance(leave step, comeBack ...step) []step {
 	return slices.Concat([]step{
-		awaitMeasured(source), runOn(source, listPaths+" >$work/paths"),
-		leave, expectOn(destination), checkStates,
+		awaitMeasured(source), awaitResumed(source), runOn(source, listPaths+" >$work/paths"),
+		leave, expectOn(destination), checkStates, awaitResumed(destination),
 	}, comeBack, []step{
 		expectOn(source), checkStates,
 		runOn(source, listPaths+" | diff $work/paths -"),

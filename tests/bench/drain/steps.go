@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+
+	"headroom/agent/api"
 )
 
 // The commands that move whatever can be moved.
@@ -72,6 +75,24 @@ func migrate(ctx context.Context, p *play) error {
 func awaitMeasured(h host) step {
 	return func(ctx context.Context, p *play) error {
 		return p.forEachVM(ctx, func(v *vm, ctx context.Context) error { return v.awaitMeasured(ctx, h) })
+	}
+}
+
+// awaitResumed waits until a host's agent has noticed the end of the pause in which a check reads a VM's disk.
+func awaitResumed(h host) step {
+	isPaused := func(o api.Obstacle) bool { return strings.Contains(o.Text, "it is paused") }
+
+	return func(ctx context.Context, p *play) error {
+		agent := p.site.cluster.Nodes[h].Client
+		return p.forEachVM(ctx, func(v *vm, ctx context.Context) error {
+			return outlastCaches(ctx, func() error {
+				answer, err := agent.Destinations(ctx, v.name)
+				if err == nil && slices.ContainsFunc(answer.Obstacles, isPaused) {
+					return fmt.Errorf("the agent of %s still reports %s as paused", h, v.name)
+				}
+				return err
+			})
+		})
 	}
 }
 

@@ -55,7 +55,7 @@ func (v *vm) output(ctx context.Context, h host, script string) (string, error) 
 		"vm=" + v.name, "pool=" + v.pool.name, "dir=" + v.pool.dir, "local=" + localPool.dir, "work=" + v.site.workDir(),
 		"emulator=" + lab.Emulator(), "program=" + node.Program, "socket=" + node.Socket(), "credentials=" + v.site.cluster.Credentials(),
 	}
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = 10 * time.Second // a busy machine may take seconds to read the last output
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("`%s` on %s: %w: %s", script, h, err, lastLines(string(out), 6))
