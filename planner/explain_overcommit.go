@@ -34,15 +34,19 @@ func (s *search) recordCeilingObstacle(d *Decision) {
 		return
 	}
 
-	d.Ceiling = s.findCeilingObstacle()
+	d.Ceiling = s.findCeilingObstacle(d.VM)
 	if d.Ceiling != nil {
 		d.setAction(ActionStuck, "%s", d.Ceiling.Describe())
 	}
 }
 
 // findCeilingObstacle returns the best of the migrations that only an automatic ceiling forbids; nil: there is none.
-func (s *search) findCeilingObstacle() *CeilingObstacle {
-	i := slices.IndexFunc(s.options, option.isBlockedByCeiling)
+// It prefers the VM that the decision names.
+func (s *search) findCeilingObstacle(named VMID) *CeilingObstacle {
+	i := slices.IndexFunc(s.options, func(o option) bool { return o.VM == named && o.isBlockedByCeiling() })
+	if i < 0 {
+		i = slices.IndexFunc(s.options, option.isBlockedByCeiling)
+	}
 	if i < 0 {
 		return nil
 	}

@@ -25,14 +25,15 @@ func ageProcesses(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// Each host has 4,000 MiB, and nearly empty VMs of over 4,000 MiB together. The planner has its default settings.
+// Each host has 4,000 MiB, and nearly empty VMs. The operator has allocated 121 % on h0, so a busy VM may raise h1
+// from 103 to 128 %. The planner has its default settings.
 func TestOvercommittedHostIsRelieved(t *testing.T) {
 	c := newSmallHosts(t, 0.5, 4000, 4000)
 	createVMs(t, c, 1,
 		lab.VMOptions{Name: "idle1", Demand: "constant:0.01", Memory: 1400},
 		lab.VMOptions{Name: "idle2", Demand: "constant:0.01", Memory: 2700})
 	createVMs(t, c, 0,
-		lab.VMOptions{Name: "idle3", Demand: "constant:0.01", Memory: 2100},
+		lab.VMOptions{Name: "idle3", Demand: "constant:0.01", Memory: 2800},
 		lab.VMOptions{Name: "busy1", Demand: "constant:0.33", Memory: 1024},
 		lab.VMOptions{Name: "busy2", Demand: "constant:0.33", Memory: 1024})
 
