@@ -67,14 +67,12 @@ func TestReliefKillsNoGuestOfAHostThatFitted(t *testing.T) {
 	startAgents(t, c, "auto", cluster.StorageSettings())
 
 	source := c.Nodes[0]
-	waitFor(t, 4*time.Minute, "the ceiling has kept busy1 on h0, or it has left", func() bool {
-		hosts, _ := c.Lab.HostsRunning("busy1")
-		health, _ := source.Headroom(t.Context(), "health")
-		return len(hosts) == 1 && hosts[0] != c.Lab.Host(0) || strings.Contains(health, "busy1 should leave, but h1 would have")
-	})
-	for _, command := range []string{"health", "status", "plan", "migrations"} {
-		t.Log(source.Headroom(t.Context(), command))
-	}
+	defer func() {
+		for _, command := range [][]string{{"health"}, {"status"}, {"plan", "-v"}, {"migrations"}} {
+			t.Log(source.Headroom(t.Context(), command...))
+		}
+	}()
+	awaitEndOfRelief(t, c)
 
 	db, err := c.Lab.VM("db")
 	if err != nil {
@@ -95,5 +93,22 @@ func TestReliefKillsNoGuestOfAHostThatFitted(t *testing.T) {
 
 		list, _ := c.Nodes[1].Client.VMs(t.Context())
 		return slices.ContainsFunc(list, func(vm api.VM) bool { return vm.Name == "db" && vm.RSSMiB != nil && *vm.RSSMiB > 1750 })
+	})
+}
+
+// awaitEndOfRelief returns once busy1 has left h0, or no host has taken it for some rounds.
+func awaitEndOfRelief(t *testing.T, c *cluster.Cluster) {
+	const patience = 20 * time.Second
+
+	unstuckAt := time.Now()
+	waitFor(t, 4*time.Minute, "busy1 has left h0, or is stuck there", func() bool {
+		plan, _ := c.Nodes[0].Headroom(t.Context(), "plan")
+		if !strings.Contains(plan, "busy1 should leave") {
+			unstuckAt = time.Now()
+		}
+
+		hosts, _ := c.Lab.HostsRunning("busy1")
+		hasLeft := len(hosts) == 1 && hosts[0] != c.Lab.Host(0)
+		return hasLeft || time.Since(unstuckAt) > patience
 	})
 }
