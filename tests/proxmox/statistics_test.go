@@ -180,14 +180,15 @@ func TestAllRepliesTogetherHaveALimit(t *testing.T) {
 }
 
 // Four nodes have allocated 110 % of their memory, and use half of it. The CPU of the first is saturated.
+// Each guest fits into the margin of the automatic ceiling.
 func TestOvercommittedClusterIsJudgedByItsUse(t *testing.T) {
 	for _, version := range []int{8, 9} {
 		synctest.Test(t, func(t *testing.T) {
-			c := Standalone{Nodes: 4, Guests: 28, Version: version}.buildCluster()
+			c := Standalone{Nodes: 4, Guests: 56, Version: version}.buildCluster()
 			c.rrdAge, c.storageGrowth = 16*day, 0
 			for i, g := range c.listAll() {
 				g.node, g.createdAt, g.uptime = c.nodes[i%4], time.Time{}, month
-				g.memoryMiB, g.usedMiB, g.cores, g.meanCPU, g.dailySwing = 22<<10, 8<<10, 4, 0.05, 0
+				g.memoryMiB, g.usedMiB, g.cores, g.meanCPU, g.dailySwing = 11<<10, 4<<10, 2, 0.05, 0
 				if g.node == "pve1" {
 					g.meanCPU = 0.55
 				}
