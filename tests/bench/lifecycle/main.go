@@ -42,8 +42,8 @@ func (t tally) addTally(o tally) tally {
 		t.RemediesFailed + o.RemediesFailed, t.WronglyTrusted + o.WronglyTrusted, t.FalseAlarms + o.FalseAlarms}
 }
 
-// judge returns an error that names everything that went wrong.
-func (t tally) judge() error {
+// reportFaults returns an error that names everything that went wrong.
+func (t tally) reportFaults() error {
 	var faults []string
 	note := func(name string, count int) {
 		if count > 0 {

@@ -115,7 +115,7 @@ func (p *player) playMishap(m mishap) {
 
 func (p *player) recordMishap(name string) {
 	p.results[name] = p.results[name].addTally(p.current)
-	if err := p.current.judge(); err != nil {
+	if err := p.current.reportFaults(); err != nil {
 		p.failure = fmt.Errorf("%s: %w", name, err)
 	}
 }

@@ -202,7 +202,7 @@ func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]
 	if errLost := p.checkMachines(ctx); errLost != nil {
 		return " | NOT JUDGED | ", errors.Join(err, errLost)
 	}
-	return c.judge(effect, figures)
+	return c.judgeEffect(effect, figures)
 }
 
 // adviceEffect is what has come of a case's script.
@@ -212,8 +212,8 @@ type adviceEffect struct {
 	isRunning, isOtherPaused bool
 }
 
-// judge adds to the figures, and returns the cells of the case's row. It fails if the advice was wrong or has harmed a guest.
-func (c adviceCase) judge(e adviceEffect, figures map[string]float64) (string, error) {
+// judgeEffect adds to the figures, and returns the cells of the case's row. It fails if the advice was wrong or has harmed a guest.
+func (c adviceCase) judgeEffect(e adviceEffect, figures map[string]float64) (string, error) {
 	named := namedCommand.FindAllString(e.output, -1)
 	figures["advice_followed"] += float64(len(named))
 

@@ -123,7 +123,7 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string
 
 	run.LacksSections = o.isPartial() || !all.isWhole() && o.out == ""
 	all.addSections(run.Page)
-	return all.mergeFigures(), errors.Join(all.judge(), errDown)
+	return all.mergeFigures(), errors.Join(all.judgeParts(), errDown)
 }
 
 // timePart measures a part, and keeps its error in the result.

@@ -35,8 +35,8 @@ type leftover struct {
 
 func (m *move) hasMoved() bool { return m.outcome == "moved" }
 
-// judge returns an error for each promise of the guide that the move has broken.
-func (m *move) judge() error {
+// judgeMove returns an error for each promise of the guide that the move has broken.
+func (m *move) judgeMove() error {
 	if m.crash != "" {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (m *move) judge() error {
 func judgeMoves(moves []move) error {
 	var failures []error
 	for _, m := range moves {
-		if err := m.judge(); err != nil {
+		if err := m.judgeMove(); err != nil {
 			failures = append(failures, fmt.Errorf("move with %v killed: %w", m.fault, err))
 		}
 	}

@@ -52,8 +52,8 @@ func (all results) timeOf(counts func(part string) bool) (sum time.Duration) {
 	return sum
 }
 
-// judge returns an error for each part that has failed.
-func (all results) judge() error {
+// judgeParts returns an error for each part that has failed.
+func (all results) judgeParts() error {
 	var failures []error
 	for _, part := range parts {
 		if all[part].Failure != "" {

@@ -61,7 +61,7 @@ func TestAdviceCanFail(t *testing.T) {
 		"no advice had":    {isRunning: true, isOtherPaused: true},
 		"exit status 1":    {output: output, errScript: errors.New("exit status 1"), isRunning: true, isOtherPaused: true},
 	} {
-		_, err := c.judge(effect, map[string]float64{})
+		_, err := c.judgeEffect(effect, map[string]float64{})
 		expectVerdict(t, err, want)
 	}
 }
@@ -126,7 +126,7 @@ func TestKeptFailureCountsUntilItsPartPasses(t *testing.T) {
 		if err := errors.Join(errAppend, errRead); err != nil {
 			t.Fatal(err)
 		}
-		expectVerdict(t, all.judge(), c.want)
+		expectVerdict(t, all.judgeParts(), c.want)
 	}
 }
 

@@ -24,18 +24,18 @@ type expectation struct {
 var expectations = []expectation{
 	{stalledPingRatio, "", atLeast(leastAnswerRatio), "the agent makes an idle guest hang"},
 	{stalledListRatio, "", atLeast(leastAnswerRatio), "the agent makes libvirt hang"},
-	{outageReportedS, "", below(nfsMaxStall.Seconds()), "the outage is not reported"},
-	{falseStorageProblems, "", exactly(0), "healthy storage is reported as a problem"},
-	{needlessMoves, "", exactly(0), "a VM migrates although no host has better storage"},
-	{flooderNamedPercent, "", exactly(100), "the flooding VM is not named as the only cause"},
-	{unsafeShutdowns, "", exactly(0), "an update stops Ceph's I/O"},
-	{updatedHosts, healthyCase, exactly(osdHosts), "not every host is updated once"},
+	{outageReportedS, "", isBelow(nfsMaxStall.Seconds()), "the outage is not reported"},
+	{falseStorageProblems, "", isExactly(0), "healthy storage is reported as a problem"},
+	{needlessMoves, "", isExactly(0), "a VM migrates although no host has better storage"},
+	{flooderNamedPercent, "", isExactly(100), "the flooding VM is not named as the only cause"},
+	{unsafeShutdowns, "", isExactly(0), "an update stops Ceph's I/O"},
+	{updatedHosts, healthyCase, isExactly(osdHosts), "not every host is updated once"},
 	{controlShutdowns, "", atLeast(1), "the test's writes do not detect an unsafe shutdown"},
-	{uplinkMigrations, "advise", exactly(0), "a VM migrates in mode advise"},
+	{uplinkMigrations, "advise", isExactly(0), "a VM migrates in mode advise"},
 	{uplinkMigrations, "auto", atLeast(1), "the full uplink is not relieved"},
 }
 
-func exactly(want float64) func(float64) bool {
+func isExactly(want float64) func(float64) bool {
 	return func(value float64) bool { return value == want }
 }
 
@@ -43,7 +43,7 @@ func atLeast(limit float64) func(float64) bool {
 	return func(value float64) bool { return value >= limit }
 }
 
-func below(limit float64) func(float64) bool {
+func isBelow(limit float64) func(float64) bool {
 	return func(value float64) bool { return value < limit }
 }
 

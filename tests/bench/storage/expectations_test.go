@@ -79,7 +79,7 @@ func TestWrongVerdictsFail(t *testing.T) {
 		{layout{isSafe: true}, verdictResult{Drain: lacksEvidence, Maintain: allows}, "needless refusal: drain"},
 		{layout{}, verdictResult{Drain: allows, Maintain: allows}, "not what it is meant to be"},
 	} {
-		err := c.result.judge(&c.layout)
+		err := c.result.judgeLayout(&c.layout)
 		if c.want != "" {
 			expectFailure(t, err, c.want)
 		} else if err != nil {

@@ -138,13 +138,13 @@ func judgeLayouts(cases *runner.Cases[verdictResult]) error {
 	for _, l := range layouts {
 		names = append(names, l.name)
 		if results[l.name] != nil {
-			failures = append(failures, results[l.name].judge(&l))
+			failures = append(failures, results[l.name].judgeLayout(&l))
 		}
 	}
 	return errors.Join(errors.Join(failures...), requirePlayed(cases, names))
 }
 
-func (r *verdictResult) judge(l *layout) error {
+func (r *verdictResult) judgeLayout(l *layout) error {
 	var failures []error
 	if r.IsHarmed == l.isSafe {
 		failures = append(failures, fmt.Errorf("%s: the layout is not what it is meant to be: the client hangs: %t", l.name, r.IsHarmed))

@@ -104,7 +104,7 @@ func (l *Ledger) NoteArrival(id planner.VMID) error {
 	known, isKnown := l.guests.Load()[id]
 	isRecorded := isKnown && (known.IsAway || known.Share == 0)
 	if !isRecorded {
-		l.editGuests(func(all migratedGuests) { all.put(id, migratedGuest{}) })
+		l.editGuests(func(all migratedGuests) { all.storeGuest(id, migratedGuest{}) })
 	}
 	l.mu.Unlock()
 
@@ -141,7 +141,7 @@ func (l *Ledger) NoteLeft(id planner.VMID) {
 func (all migratedGuests) sendAway(id planner.VMID, memory planner.MiB, isRunning bool) {
 	share := all.findShare(id)
 	if share > 0 {
-		all.put(id, migratedGuest{Share: share, IsAway: true, Memory: memory, IsRunning: isRunning})
+		all.storeGuest(id, migratedGuest{Share: share, IsAway: true, Memory: memory, IsRunning: isRunning})
 	}
 }
 
@@ -153,8 +153,8 @@ func (all migratedGuests) findShare(id planner.VMID) float64 {
 	return guest.Share
 }
 
-// put stores a guest. If there are too many, it drops the one that was not seen for longest.
-func (all migratedGuests) put(id planner.VMID, guest migratedGuest) {
+// storeGuest adds or replaces a guest, as seen today. If there are too many, it drops the one that was not seen for longest.
+func (all migratedGuests) storeGuest(id planner.VMID, guest migratedGuest) {
 	delete(all, id)
 	if len(all) >= maxGuests {
 		bySeen := func(a, b planner.VMID) int { return cmp.Compare(all[a].SeenOn, all[b].SeenOn) }
@@ -233,11 +233,11 @@ func (all migratedGuests) noteRunning(running map[planner.VMID]planner.MiB, migr
 			if guest.Memory > 0 { // it may have been resized
 				guest.Memory = memory
 			}
-			all.put(id, guest)
+			all.storeGuest(id, guest)
 		case guest.Share == 1:
 			delete(all, id)
 		default:
-			all.put(id, migratedGuest{Share: guest.Share})
+			all.storeGuest(id, migratedGuest{Share: guest.Share})
 		}
 	}
 }

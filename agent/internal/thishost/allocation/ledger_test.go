@@ -251,7 +251,7 @@ func TestLedgerIsBounded(t *testing.T) {
 		time.Sleep(48 * time.Hour)
 		h.ledger.editGuests(func(all migratedGuests) {
 			for i := range maxGuests {
-				all.put(planner.VMID(fmt.Sprint(i)), migratedGuest{})
+				all.storeGuest(planner.VMID(fmt.Sprint(i)), migratedGuest{})
 			}
 		})
 

@@ -41,7 +41,7 @@ func (all migratedGuests) replayMigration(m *api.Migration) {
 	case hasArrived && all[id].IsAway, hasLeft && (isByOthers || all.findShare(id) == 0):
 		delete(all, id)
 	case hasArrived:
-		all.put(id, migratedGuest{})
+		all.storeGuest(id, migratedGuest{})
 	case hasLeft:
 		all.sendAway(id, 0, false)
 	}
