@@ -56,6 +56,7 @@ import (
 	"headroom/agent/socket"
 	"headroom/agent/tunnel"
 	"headroom/agent/vms"
+	"headroom/internal/httpserver"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -372,7 +373,9 @@ func (a *Agent) listVMs() []vms.VM { return a.view.Load().VMs }
 func newMetricsServer(metrics http.Handler) *http.Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)
-	return &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
+	httpserver.CloseUnusedOnShutdown(server)
+	return server
 }
 
 func serveUntilClosed(s *http.Server, l net.Listener) error {

@@ -317,3 +317,21 @@ func TestVerifyPeer(t *testing.T) {
 		t.Errorf("another cluster of the same CA: %q", reason)
 	}
 }
+
+// A caller with many requests dials connections that it then does not need.
+func TestUnusedConnectionDoesNotFailClose(t *testing.T) {
+	t.Parallel() // it waits for real time
+	a, b := startPair(t, newTestCA(t, "lab"))
+
+	conf := a.identity.clientTLS("b")
+	unused, err := tls.Dial("tcp", b.server.addr, conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unused.Close()
+	time.Sleep(200 * time.Millisecond) // closing would interrupt the server's part of the handshake
+
+	if err := b.server.close(); err != nil {
+		t.Error(err)
+	}
+}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"headroom/internal/httpserver"
 )
 
 const (
@@ -93,6 +95,7 @@ func (m *Mesh) startRPC(listen func(string) (net.Listener, error)) (*rpcServer, 
 		ErrorLog:    log.New(&handshakeSink{m.log, m.refusals}, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
+	httpserver.CloseUnusedOnShutdown(s.http)
 	for _, l := range listeners {
 		tracked := trackingListener{netutil.LimitListener(l, maxConns), &m.identity.conns}
 		s.serving.Go(func() { _ = s.http.ServeTLS(tracked, "", "") }) // ends with close

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"headroom/internal/httpserver"
 )
 
 // Version is the version of the interface. It is the first element of every path.
@@ -53,35 +55,8 @@ func NewServer(source Source, metrics http.Handler, log *slog.Logger) *Server {
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
-	closeIdleOnShutdown(s.http)
+	httpserver.CloseUnusedOnShutdown(s.http)
 	return s
-}
-
-// closeIdleOnShutdown closes the connections on which no request has begun. net/http would wait five
-// seconds for each, and a client whose request was cancelled while it dialled leaves one behind.
-func closeIdleOnShutdown(server *http.Server) {
-	var mu sync.Mutex
-	idle, isEnding := map[net.Conn]bool{}, false
-	server.ConnState = func(conn net.Conn, state http.ConnState) {
-		mu.Lock()
-		defer mu.Unlock()
-		switch {
-		case state != http.StateNew:
-			delete(idle, conn)
-		case isEnding:
-			_ = conn.Close() // nothing was sent on it
-		default:
-			idle[conn] = true
-		}
-	}
-	server.RegisterOnShutdown(func() {
-		mu.Lock()
-		defer mu.Unlock()
-		isEnding = true
-		for conn := range idle {
-			_ = conn.Close()
-		}
-	})
 }
 
 // NewReadOnlyServer returns a server that shows everything and takes no orders, for users who

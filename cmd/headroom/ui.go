@@ -13,6 +13,7 @@ import (
 
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/ui"
+	"headroom/internal/httpserver"
 )
 
 // uiAddress is where the page is if the port is free.
@@ -122,6 +123,7 @@ func parseListenAddress(address string) (host string, isLoopback bool, err error
 func serveUntil(ctx context.Context, h http.Handler, serve func(*http.Server) error) error {
 	server := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second,
 		WriteTimeout: 3 * time.Minute, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
+	httpserver.CloseUnusedOnShutdown(server)
 	stop := context.AfterFunc(ctx, func() {
 		limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"headroom/internal/httpserver"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
 	"headroom/mesh/internal/cadir"
@@ -112,6 +113,7 @@ var ErrExpired = errors.New("the invitation has expired")
 func (i *Inviter) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{Handler: http.HandlerFunc(i.serveRequest), ReadTimeout: callTimeout, WriteTimeout: callTimeout, MaxHeaderBytes: 8 << 10,
 		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{i.cert}}}
+	httpserver.CloseUnusedOnShutdown(server)
 	failed := make(chan error, 1)
 	go func() { failed <- server.ServeTLS(netutil.LimitListener(l, maxConns), "", "") }()
 	expired := time.NewTimer(i.opts.Lifetime)
