@@ -419,6 +419,7 @@ func (a *Agent) driverOptions() driver.Agent {
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
 		NoteMigratedAway:    a.noteMigratedAway,
 		NoteMigratedHere:    a.noteMigratedHere,
+		NoteDeath:           a.noteDeath,
 		NoteOthersMigration: a.noteOthersMigration, SendKnowledge: a.sendKnowledge, LacksHistory: a.lacksHistory,
 		ImportHistory: importer.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
 		NoteYear:      func(year levels.Year) { a.historyQueries.NoteYear(year) },

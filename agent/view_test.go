@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"headroom/agent/config"
+	"headroom/agent/history/historytest"
 	"headroom/agent/host"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
@@ -15,11 +16,11 @@ import (
 
 // newViewAgent returns an agent that only knows how VMs are guarded.
 func newViewAgent(guard string) *Agent {
-	a := &Agent{opts: Options{ID: "b"}}
+	a := &Agent{opts: Options{ID: "b", Journal: &historytest.Journal{}}}
 	a.settings.Store(&settings{config: config.Config{Migration: config.Migration{Guard: guard}}})
 	a.opts.Host = host.New(host.Options{})
 	a.log = slog.New(slog.DiscardHandler)
-	_ = a.openDriver() // only that of images can fail
+	_ = a.openDriver() // it fails only for a damaged journal
 	return a
 }
 

@@ -231,6 +231,11 @@ func (d *Libvirt) onLifecycleEvent(_ *libvirt.Connect, dom *libvirt.Domain, ev *
 		if isOnPurpose && !isOwnKill {
 			out.Detail = platform.ReasonShutdown
 		}
+
+		hasFailed := ev.Detail == int(libvirt.DOMAIN_EVENT_STOPPED_FAILED) || ev.Detail == int(libvirt.DOMAIN_EVENT_STOPPED_CRASHED)
+		if hasFailed && !isOwnKill { // also for an incoming migration that is aborted
+			out.Detail = platform.ReasonCrashed
+		}
 	}
 	d.events.Emit(out)
 }

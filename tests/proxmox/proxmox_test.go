@@ -40,8 +40,8 @@ func TestUsualNamesExist(t *testing.T) {
 	}
 }
 
-// TestSituations plays a few situations. `make bench-managers` plays all.
-func TestSituations(t *testing.T) {
+// startCluster starts a lab that lasts until the end of the test.
+func startCluster(t *testing.T) *Cluster {
 	require.Available(t, require.Lab, lab.Available())
 	bin, err := executable.Build(t.Context(), t.TempDir())
 	if err != nil {
@@ -51,11 +51,17 @@ func TestSituations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() {
+	t.Cleanup(func() {
 		if err := down(); err != nil {
 			t.Error(err)
 		}
-	}()
+	})
+	return c
+}
+
+// TestSituations plays a few situations. `make bench-managers` plays all.
+func TestSituations(t *testing.T) {
+	c := startCluster(t)
 	wanted := regexp.MustCompile(*situations)
 	chosen := slices.DeleteFunc(Situations(), func(s Situation) bool { return !wanted.MatchString(s.Name) })
 	if len(chosen) == 0 {

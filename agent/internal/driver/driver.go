@@ -145,6 +145,8 @@ type Agent struct {
 	NoteMigratedAway func(planner.VMID)
 	// NoteMigratedHere is the same for a VM that has arrived.
 	NoteMigratedHere func(planner.VMID)
+	// NoteDeath is called once for each death. It writes to the journal, and may be nil.
+	NoteDeath func(Death)
 	// SendKnowledge sends the history and the forecasters of a VM that has left to its new host.
 	SendKnowledge func(to planner.HostID, vm planner.VMID)
 	// LacksHistory reports whether the history of a VM begins within the last hour. ImportHistory adds means

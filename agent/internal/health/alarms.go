@@ -13,7 +13,7 @@ import (
 	"headroom/planner/negotiate"
 )
 
-// alarm is an incident, with what ends it. Only the Problem leaves this host.
+// alarm is an incident with the code Alarm or VMDied, and what ends it. Only the Problem leaves this host.
 type alarm struct {
 	Problem
 	VM    planner.VMID       `json:"vm,omitempty"`
@@ -34,10 +34,16 @@ func (m *Monitor) AddAlarm(raised negotiate.Alarm) {
 	problem := Problem{Code: Alarm, HostID: m.opts.ID, Host: m.opts.Name, Since: time.Now().UTC()}
 	problem.Text = hostcall.CleanText(raised.Text, hostcall.MaxText)
 	problem.Subject = fmt.Sprintf("%.4x", sha256.Sum256([]byte(raised.Text)))
+	m.addIncident(alarm{Problem: problem, VM: raised.VM, Until: raised.Until})
+}
+
+func (m *Monitor) addIncident(incident alarm) {
 	m.alarms.Edit(func(all map[problemKey]alarm) {
-		all[problem.trackingKey()] = alarm{Problem: problem, VM: raised.VM, Until: raised.Until}
-		if len(all) > maxOfOneCode {
-			oldest := slices.MinFunc(listProblems(all), func(a, b Problem) int { return a.Since.Compare(b.Since) })
+		all[incident.trackingKey()] = incident
+
+		alike := slices.DeleteFunc(listProblems(all), func(p Problem) bool { return p.Code != incident.Code })
+		if len(alike) > maxOfOneCode {
+			oldest := slices.MinFunc(alike, func(a, b Problem) int { return a.Since.Compare(b.Since) })
 			delete(all, oldest.trackingKey())
 		}
 	})
@@ -57,7 +63,7 @@ func (m *Monitor) EndAlarms(vm planner.VMID, end negotiate.AlarmEnd, observedAt 
 	}
 }
 
-// AcknowledgeAlarms removes this host's alarms, and returns them.
+// AcknowledgeAlarms removes this host's alarms and deaths, and returns them.
 func (m *Monitor) AcknowledgeAlarms() api.Health {
 	if m == nil {
 		return m.Health()
@@ -67,5 +73,6 @@ func (m *Monitor) AcknowledgeAlarms() api.Health {
 		removed = listProblems(all)
 		clear(all)
 	})
+	m.saveState()
 	return api.Health{Problems: renderAll(removed)}
 }

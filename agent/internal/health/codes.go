@@ -27,6 +27,7 @@ const (
 	Contention          Code = "contention"
 	StorageHung         Code = "storage_hung"
 	VMHung              Code = "vm_hung"
+	VMDied              Code = "vm_died"
 	StorageSlow         Code = "shared_storage_slow"
 	DiskAdvice          Code = "disk_migration_advised"
 	OvercommitTooLow    Code = "memory_overcommit_too_low"
@@ -101,6 +102,9 @@ var kinds = map[Code]kind{
 		remedy: "check the storage and its network, for Ceph with `ceph health detail`; do not restart or migrate these VMs: they resume when it answers"},
 	VMHung: {severity: api.SeverityCritical, endDelay: 1,
 		remedy: "check the storage of the VM's disks, its free space, and `journalctl -k` on {host}; once it works, resume the VM if it is paused"},
+	VMDied: {severity: api.SeverityWarning,
+		remedy: "find the cause with `journalctl -k` and in the VM's log on {host}; if memory ran out, free some before you start the VM again; " +
+			"then run `headroom health --acknowledge` there"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 15, window: 60, mayRecur: true,

@@ -198,7 +198,7 @@ func (m *Monitor) Health() api.Health {
 		damage[i].Since = time.Now().UTC()
 	}
 	// This host knows its own problems best, and its alarms may have been acknowledged since the check.
-	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm })
+	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm || p.Code == VMDied })
 	others := slices.DeleteFunc(slices.Clone(last.OfHosts), func(p Problem) bool { return p.HostID == m.opts.ID })
 	problems := dropSuperseded(slices.Concat(local, damage, m.listAlarms(), last.reconciled, others))
 	out := api.Health{CheckedAt: last.At, Problems: renderAll(problems), Silences: m.listSilences()}

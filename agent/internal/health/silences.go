@@ -51,13 +51,17 @@ func (m *Monitor) AddSilence(s api.Silence) error {
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	s.Until = s.Until.UTC()
-	return m.editSilences(func(all map[silenceKey]api.Silence) error {
+	err := m.editSilences(func(all map[silenceKey]api.Silence) error {
 		if _, isReplaced := all[keyOfSilence(s)]; !isReplaced && len(all) >= maxSilences {
 			return fmt.Errorf("%w: there are %d silences already; remove some with `headroom health --unsilence`", api.ErrConflict, maxSilences)
 		}
 		all[keyOfSilence(s)] = s
 		return nil
 	})
+	if err == nil {
+		m.endDeaths(s)
+	}
+	return err
 }
 
 // RemoveSilence removes the silence with the same code, host and subject.

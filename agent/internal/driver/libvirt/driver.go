@@ -77,15 +77,21 @@ type Driver struct {
 
 	definitions atomic.Pointer[definitions]
 	ended       driver.EndedGuests
+	deaths      *deathWatch
 	// usesOldImage has the VMs that warnOfOldImages has seen the last time.
 	usesOldImage map[string]bool
 }
 
 // Open returns the driver of a hypervisor.
 func Open(o Options, a driver.Agent) (*Driver, error) {
-	d := &Driver{hv: o.Hypervisor, agent: a, name: o.Name, tunnel: o.Tunnel, decided: make(chan struct{}, 1)}
+	deaths, err := openDeathWatch(a)
+	if err != nil {
+		return nil, err
+	}
+
+	d := &Driver{hv: o.Hypervisor, agent: a, name: o.Name, tunnel: o.Tunnel, decided: make(chan struct{}, 1), deaths: deaths}
 	d.deletions.vms = map[negotiate.VMID]bool{}
-	err := d.openStorage(o.Images)
+	err = d.openStorage(o.Images)
 	d.Manager = migration.New(d.managerOptions())
 	if a.Cluster != nil {
 		a.Cluster.SetAttemptFinder(d.findLastAttempt)
@@ -126,6 +132,8 @@ func (d *Driver) Traits() driver.Traits {
 
 // Run runs the migrations, and follows libvirt's events.
 func (d *Driver) Run(ctx context.Context) error {
+	defer d.deaths.exits.Close()
+
 	parts, ctx := errgroup.WithContext(ctx)
 	run := func(name string, fn func(context.Context) error) {
 		parts.Go(func() error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/hypervisor"
@@ -91,10 +92,12 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if ok, err := d.hv.Connected(); !ok {
 		return nil, fmt.Errorf("the hypervisor does not answer: %w", err)
 	}
+	askedAt := time.Now()
 	domains, err := d.pollDomains(ctx)
 	if err != nil {
 		return nil, err
 	}
+	d.deaths.noteDomains(domains, askedAt, d.name == platformName)
 	checkTunnel := d.newTunnelCheck()
 	for i := range domains {
 		domains[i].Hardware.Platform = platformName
@@ -142,6 +145,7 @@ func (d *Driver) handleEvents(ctx context.Context) error {
 		case ev := <-d.hv.Events():
 			d.trackShutdowns(ev)
 			d.HandleEvent(ev)
+			d.deaths.noteEvent(ev)
 			if ev.Kind == platform.EventStopped && ev.Detail == platform.ReasonMigrated && d.agent.NoteMigratedAway != nil {
 				d.agent.NoteMigratedAway(planner.VMID(ev.ID))
 			}

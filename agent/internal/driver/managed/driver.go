@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/exits"
 	"headroom/agent/internal/safety"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
@@ -36,6 +37,7 @@ type Driver struct {
 	vanished     chan sighting // VMs that others may have moved away
 	sharedMemory sharedMemoryCache
 	ended        driver.EndedGuests
+	exits        exits.Watcher
 	info         atomic.Pointer[platform.HostInfo]
 	// onlineCPUs is the last count that compareCPUCount has read.
 	onlineCPUs atomic.Int64
@@ -77,6 +79,8 @@ func Open(m Manager, a driver.Agent) (*Driver, error) {
 
 // Run answers other hosts and follows the moves, until ctx ends. The moves go on without it.
 func (d *Driver) Run(ctx context.Context) error {
+	defer d.exits.Close()
+
 	if m := d.agent.Mesh; m != nil {
 		m.Handle(method, d.answerRequest)
 	}

@@ -34,11 +34,14 @@ type sighting struct {
 
 // Domains lists the VMs, and compares them with the last list: that shows what has come and gone.
 func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
+	d.findDeaths()
+
 	asked := time.Now()
 	domains, err := d.manager.Domains(ctx)
 	if err != nil {
 		return nil, err
 	}
+	d.watchProcesses(domains)
 	d.sharedMemory.markDomains(domains, hasSharedMemory)
 
 	d.mu.Lock()
@@ -190,5 +193,8 @@ func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
 	r.addMigration(from, moved.Migrations, time.Now())
 	d.noteRecord(moved.VM, r)
 	d.agent.Cluster.ExpectKnowledge(from, moved.VM)
+	if d.agent.NoteMigratedHere != nil {
+		d.agent.NoteMigratedHere(moved.VM)
+	}
 	return reply{}
 }

@@ -170,6 +170,9 @@ func (g *Gate) NoteArrival(vm planner.VMID) {
 // FindArrival returns the time of the VM's last NoteArrival; zero: there was none lately.
 func (g *Gate) FindArrival(vm planner.VMID) time.Time { return g.arrivals.Load()[vm] }
 
+// ListArrivals returns the result of FindArrival for all VMs. The map must not be modified.
+func (g *Gate) ListArrivals() map[planner.VMID]time.Time { return g.arrivals.Load() }
+
 // NoteManualDeparture notes that somebody migrates a VM away by hand.
 func (g *Gate) NoteManualDeparture() {
 	g.stored.Edit(editState(func(s *state) { s.EmptiedAt = time.Now().UTC() }))

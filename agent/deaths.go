@@ -1,0 +1,43 @@
+package agent
+
+import (
+	"maps"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/health"
+	"headroom/agent/migration"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// noteDeath lists a VM that has died as a problem, with the migrations that may have caused it.
+func (a *Agent) noteDeath(death driver.Death) {
+	a.log.Warn("a VM has died", "vm", death.Name, "killed_for_memory", death.WasKilledForMemory)
+
+	var arrivals []health.Arrival
+	for vm, at := range a.listArrivals() {
+		name := death.Name // the view may have dropped it already
+		if vm != death.VM {
+			name = a.findVMName(string(vm))
+		}
+		arrivals = append(arrivals, health.Arrival{Name: name, At: at})
+	}
+
+	a.health.AddDeath(health.Death{VM: death.VM, Name: death.Name, WasKilledForMemory: death.WasKilledForMemory,
+		PrecedesStart: death.PrecedesStart, Arrivals: arrivals})
+}
+
+// listArrivals returns when each guest has last migrated to this host, whoever has started that.
+func (a *Agent) listArrivals() map[planner.VMID]time.Time {
+	latest := map[planner.VMID]time.Time{}
+	maps.Copy(latest, a.gate.ListArrivals())
+
+	for _, m := range a.migrations.Latest() {
+		hasArrived := m.Role == string(migration.RoleDestination) && m.Outcome == string(negotiate.DestOwned) && m.Ended != nil
+		if hasArrived && m.Ended.After(latest[planner.VMID(m.VM)]) {
+			latest[planner.VMID(m.VM)] = *m.Ended
+		}
+	}
+	return latest
+}

@@ -1,0 +1,97 @@
+package libvirt
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/history/historytest"
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+)
+
+// watchedHost has the one VM db.
+type watchedHost struct {
+	t       *testing.T
+	journal historytest.Journal
+	watch   *deathWatch
+	deaths  []driver.Death
+}
+
+type hostStep func(*watchedHost)
+
+func restartAgent(h *watchedHost) {
+	report := func(death driver.Death) { h.deaths = append(h.deaths, death) }
+	watch, err := openDeathWatch(driver.Agent{Journal: &h.journal, Logger: slog.New(slog.DiscardHandler), NoteDeath: report})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.watch = watch
+}
+
+func sendEvent(kind platform.EventKind, detail string) hostStep {
+	return func(h *watchedHost) {
+		h.watch.noteEvent(platform.Event{ID: "1", Name: "db", Kind: kind, Detail: detail})
+	}
+}
+
+// listDomain gives a list that was asked for some time ago.
+func listDomain(dom platform.Domain, age time.Duration) hostStep {
+	dom.ID, dom.Name = "1", "db"
+	return func(h *watchedHost) { h.watch.noteDomains([]platform.Domain{dom}, time.Now().Add(-age), false) }
+}
+
+func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
+	running := platform.Domain{State: platform.Running}
+	shutOff := platform.Domain{State: platform.ShutOff}
+	incoming := platform.Domain{State: platform.Paused, Incoming: true}
+	crashed := platform.Domain{State: platform.ShutOff, Reason: platform.ReasonCrashed}
+	crashedWithToken := crashed
+	crashedWithToken.Metadata.Lease = "token"
+
+	var (
+		listsRunning = listDomain(running, 0)
+		listsCrashed = listDomain(crashed, 0)
+		listsNothing = func(h *watchedHost) { h.watch.noteDomains(nil, time.Now(), false) }
+		resumes      = sendEvent(platform.EventResumed, "")
+		crashes      = sendEvent(platform.EventStopped, platform.ReasonCrashed)
+		beforeStart  = []driver.Death{{VM: "1", Name: "db", PrecedesStart: true}}
+		once         = []driver.Death{{VM: "1", Name: "db"}}
+	)
+
+	for name, c := range map[string]struct {
+		steps []hostStep
+		want  []driver.Death
+	}{
+		"a crash":                          {[]hostStep{listsRunning, crashes, listsCrashed, restartAgent, listsCrashed}, once},
+		"the list comes before the event":  {[]hostStep{listsRunning, listsCrashed, crashes}, once},
+		"an outdated list follows":         {[]hostStep{listsRunning, crashes, listDomain(running, 2*time.Second), listsCrashed}, once},
+		"the agent crashes just after it":  {[]hostStep{listsRunning, crashes, restartAgent, listsCrashed}, once},
+		"a transient VM":                   {[]hostStep{listsRunning, listsNothing, crashes}, once},
+		"a crash before its first list":    {[]hostStep{resumes, crashes}, once},
+		"a VM that is restarted at once":   {[]hostStep{listsRunning, crashes, resumes, listDomain(crashed, 3*time.Second), listsRunning}, once},
+		"a paused VM":                      {[]hostStep{listDomain(platform.Domain{State: platform.Paused, Reason: platform.ReasonUser}, 0), crashes}, once},
+		"a crash while the agent is down":  {[]hostStep{listsRunning, restartAgent, listsCrashed}, beforeStart},
+		"a crash before the installation":  {steps: []hostStep{listsCrashed}},
+		"virsh destroy":                    {steps: []hostStep{listsRunning, sendEvent(platform.EventStopped, platform.ReasonShutdown), listsCrashed}},
+		"a reboot of the host":             {steps: []hostStep{listsRunning, restartAgent, listDomain(shutOff, 0), listsCrashed}},
+		"an aborted incoming migration":    {steps: []hostStep{listDomain(incoming, 0), crashes, listsCrashed}},
+		"a source that ends at switchover": {steps: []hostStep{listsRunning, sendEvent(platform.EventSuspended, platform.ReasonMigrated), crashes}},
+		"a switchover without libvirtd":    {steps: []hostStep{listsRunning, listDomain(crashedWithToken, 0)}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := &watchedHost{t: t}
+			restartAgent(h)
+			for _, step := range c.steps {
+				time.Sleep(time.Second)
+				step(h)
+			}
+
+			if !slices.Equal(h.deaths, c.want) {
+				t.Errorf("%s: the deaths are %+v, want %+v", name, h.deaths, c.want)
+			}
+		})
+	}
+}

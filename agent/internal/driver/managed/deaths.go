@@ -1,0 +1,52 @@
+package managed
+
+import (
+	"context"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/exits"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// No manager's API tells a crash from a shutdown, so the evidence of a death comes from the kernel.
+
+// watchProcesses leaves out the VMs that have not run here, such as the copy of an incoming migration.
+func (d *Driver) watchProcesses(domains []platform.Domain) {
+	var guests []exits.Guest
+	for i := range domains {
+		dom := &domains[i]
+		if dom.PID != 0 && dom.State.Live() && !dom.IsContainer() && !dom.Incoming && !dom.IsPrelaunch {
+			guests = append(guests, exits.Guest{ID: dom.ID, Name: dom.Name, Reference: dom.Reference, PID: dom.PID})
+		}
+	}
+	d.exits.Watch(guests)
+}
+
+func (d *Driver) findDeaths() {
+	for _, exit := range d.exits.Poll() {
+		switch {
+		case exit.WasKilledForMemory:
+			d.reportDeath(exit)
+		case exit.HasCrashed():
+			err := d.addWork(func(ctx context.Context) { d.reportCrash(ctx, exit) })
+			if err != nil {
+				d.reportDeath(exit)
+			}
+		}
+	}
+}
+
+// reportCrash ignores a QEMU that has crashed while it ended after a migration.
+func (d *Driver) reportCrash(ctx context.Context, exit exits.Exit) {
+	_, runsElsewhere := d.findNewPlace(ctx, sighting{reference: exit.Reference})
+	if !runsElsewhere {
+		d.reportDeath(exit)
+	}
+}
+
+func (d *Driver) reportDeath(exit exits.Exit) {
+	if d.agent.NoteDeath != nil {
+		d.agent.NoteDeath(driver.Death{VM: planner.VMID(exit.ID), Name: exit.Name, WasKilledForMemory: exit.WasKilledForMemory})
+	}
+}
