@@ -26,7 +26,8 @@
 //
 // Where to look: manager.go has the API and the loop, step.go the steps, hypervisor.go
 // what is done in libvirt, copy.go the monitoring of a copy, recover.go the restart,
-// autostart.go what is restored after a migration, offline.go how a shut-off VM migrates.
+// autostart.go what is restored after a migration, leftover.go what is removed then,
+// offline.go how a shut-off VM migrates.
 //
 // The package must not import the mesh or the history store. They come in as functions
 // and a small interface, so that tests can let them fail.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 	"headroom/planner/negotiate"
 )
@@ -288,35 +287,6 @@ func (m *Manager) destroyLocal(ctx context.Context, e negotiate.DestroyLocal, st
 		m.opts.Logger.Warn("the paused VM cannot be destroyed in favour of its copy; will retry", "vm", e.VM, "err", err)
 	}
 	m.submit(m.queryLocal(ctx, e.VM, e.Query))
-}
-
-// cleanUpMoved removes what is left of a VM that has moved away, so that nobody starts it here.
-// libvirt does that itself unless it died in between: then the definition is still here, and
-// perhaps the suspended VM. The token shows whether the VM has come back since. Where the site
-// defines its VMs on several hosts, only the token goes.
-func (m *Manager) cleanUpMoved(ctx context.Context, r negotiate.SourceRecord) {
-	var dom hypervisor.Domain
-	var ok bool
-	err := hypervisor.RetryCall(ctx, func() (err error) {
-		dom, ok, err = m.opts.Hypervisor.LookupState(ctx, string(r.VM))
-		return err
-	})
-	suspended := dom.State == hypervisor.PMSuspended || dom.State == hypervisor.Paused && dom.Reason == hypervisor.ReasonMigration
-	if err != nil || !ok || dom.State.Live() && !suspended || dom.Metadata.Lease != string(r.Lease) || negotiate.Attempt(dom.Metadata.Attempt) != r.Attempt {
-		return
-	}
-	if suspended || !r.Standby {
-		err = m.endVM(ctx, r.VM, r.Standby)
-	}
-	if r.Standby {
-		dom.Metadata.Lease, dom.Metadata.Autostart = "", false
-		err = errors.Join(err, m.opts.Hypervisor.SetMetadata(ctx, string(r.VM), dom.Metadata))
-	}
-	if err != nil {
-		m.opts.Logger.Warn("the VM has moved away, and its old domain is still here: "+
-			"do not start it; `virsh destroy` it if it is active, and run `"+
-			shell.FormatUndefine(dom.Name)+"` (on Xen without the options)", "vm", r.VM, "err", err)
-	}
 }
 
 // endVM kills a VM's process here. Its definition goes too, unless the site defines the VM on

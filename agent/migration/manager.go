@@ -224,8 +224,8 @@ func New(o Options) *Manager {
 }
 
 // Run takes up the migrations in the journal and works until ctx ends. It returns when
-// its goroutines have ended. It fails only if the journal cannot be read or written at
-// the start. What happens to single migrations goes to Notify.
+// its goroutines have ended. It fails only if the journal cannot be read at the start, or cannot
+// be written for another cause than a full disk. What happens to single migrations goes to Notify.
 func (m *Manager) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

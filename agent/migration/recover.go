@@ -2,8 +2,10 @@ package migration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 
 	"headroom/internal/distro"
 	"headroom/planner/negotiate"
@@ -14,6 +16,7 @@ import (
 func (m *Manager) recoverJournal(ctx context.Context) error {
 	var arrivals []negotiate.DestRecord
 	var departures []negotiate.SourceRecord
+	var unchecked []negotiate.VMID
 	err := m.opts.Journal.Each(func(key string, value []byte) error {
 		switch {
 		case strings.HasPrefix(key, sourcePrefix):
@@ -30,6 +33,8 @@ func (m *Manager) recoverJournal(ctx context.Context) error {
 			}
 			m.noteMethod(destinationSide, r.VM, r.Attempt, r.Need.Offline)
 			arrivals = append(arrivals, r)
+		case strings.HasPrefix(key, leftoverPrefix):
+			unchecked = append(unchecked, negotiate.VMID(strings.TrimPrefix(key, leftoverPrefix)))
 		}
 		return nil
 	})
@@ -46,6 +51,11 @@ func (m *Manager) recoverJournal(ctx context.Context) error {
 		if err := m.performRecovery(ctx, sourceSide, r.VM, effects); err != nil {
 			return fmt.Errorf("continue the migration of VM %s: %w", r.VM, err)
 		}
+	}
+	for _, vm := range unchecked {
+		record := m.sources[vm].Record
+		record.VM = vm // also if there is no record
+		m.checkLeftover(ctx, &leftoverCheck{record: record, isRecovered: true})
 	}
 	dest, effects := negotiate.RecoverDestination(m.opts.Self, m.opts.Limits, arrivals, m.newMoment())
 	m.destination = dest
@@ -68,9 +78,13 @@ func (m *Manager) dropCopy(ctx context.Context, vm negotiate.VMID) {
 
 // performRecovery performs the effects of a recovery one by one, because records of
 // several VMs are among them.
+//
+// A full disk does not stop it. A recovery writes only about migrations whose copy has not begun, and the next
+// recovery would derive the same from the old record. Each later step needs its own record.
 func (m *Manager) performRecovery(ctx context.Context, s side, vm negotiate.VMID, effects []negotiate.Effect) error {
 	for i := range effects {
-		if err := m.writeRecords(effects[i : i+1]); err != nil {
+		err := m.writeRecords(effects[i : i+1])
+		if err != nil && !errors.Is(err, syscall.ENOSPC) {
 			return err
 		}
 		m.performEffects(ctx, s, vm, effects[i:i+1])

@@ -168,6 +168,9 @@ func (m *Manager) writeRecords(effects []negotiate.Effect) error {
 			if err != nil {
 				return err
 			}
+			if err := m.noteLeftoverCheck(e.Record); err != nil {
+				return err
+			}
 			if err := m.opts.Journal.Put(sourcePrefix+string(e.Record.VM), b); err != nil {
 				return err
 			}
@@ -225,7 +228,7 @@ func (m *Manager) finishAttempt(ctx context.Context, e negotiate.Done) {
 	m.reportLostEdit(e)
 	switch record := m.sources[e.VM].Record; {
 	case e.Outcome == negotiate.OutcomeMoved:
-		m.runCall(ctx, func(ctx context.Context) { m.cleanUpMoved(ctx, record) })
+		m.checkLeftover(ctx, &leftoverCheck{record: record})
 	case (record.Cancelled || record.Interrupted) && m.opts.AnnounceCancellation != nil:
 		m.runCall(ctx, func(ctx context.Context) { m.opts.AnnounceCancellation(ctx, e.To, e.VM) })
 	}

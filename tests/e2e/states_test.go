@@ -34,6 +34,7 @@ func TestGuestsAreNotHarmed(t *testing.T) {
 	s.runCase("dry runs", checkDryRuns)
 	s.runCase("changes", checkChangesDuringCopy)
 	s.runCase("libvirtd dies in the switchover", checkCrashDuringConfirmation)
+	s.runCase("the agent restarts before libvirtd is back", checkOutageDuringConfirmation)
 	s.runCase("aborts", checkAborts)
 }
 

@@ -31,3 +31,23 @@ func checkCrashDuringConfirmation(s storageSite) {
 	s.mustRun(1, "await 'virsh domstate app | grep running'")
 	s.mustRun(0, "await '! virsh list --all --name | grep -x app'")
 }
+
+// checkOutageDuringConfirmation also restarts the agent before libvirtd is back.
+func checkOutageDuringConfirmation(s storageSite) {
+	ctx, source := s.t.Context(), s.c.Nodes[0]
+	s.mustRun(0, startSharedVM)
+
+	_, errStall := s.tryScript(0, stallConfirmation)
+	errKill := s.c.Lab.KillLibvirtd(ctx, source.Host)
+	_, errRestore := s.tryScript(0, restoreLog)
+	_, errMoved := s.tryScript(0, "await 'headroom migrations --limit 1 | grep moved'")
+	_, errStop := source.Stop()
+	errStart := source.Host.StartLibvirtd(ctx)
+	_, errLeft := s.tryScript(0, "await 'virsh domstate app | grep shut'")
+	if err := errors.Join(errStall, errKill, errRestore, errMoved, errStop, errStart, errLeft, source.Start(ctx)); err != nil {
+		s.t.Fatal(err)
+	}
+
+	s.mustRun(0, "await '! virsh list --all --name | grep -x app'")
+	s.mustRun(1, "await 'virsh domstate app | grep running'")
+}
