@@ -62,7 +62,8 @@ func (a *archive) load() (wasDamaged bool, err error) {
 			wasDamaged = true
 			err = moveAside(dir, a.dir+damagedSuffix, err, a.log)
 		}
-		if err != nil {
+		staysOpen := errors.Is(err, ErrDiskFull) && p.db != nil // closing it needs space
+		if err != nil && !staysOpen {
 			return wasDamaged, err
 		}
 	}
@@ -149,6 +150,9 @@ func (a *archive) writeChunks(chunks []archivedChunk) error {
 }
 
 func writeToPartition(db *database, chunks []archivedChunk) error {
+	if err := db.endWaiting(); err != nil {
+		return err
+	}
 	if err := errors.Join(checkFree(db.dir, db.options.minFree), db.reserveBlocks()); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,10 +14,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"golang.org/x/sys/unix"
+
+	"headroom/agent/internal/support/freespace"
 )
 
 // databaseOptions are the settings that differ between the databases.
@@ -31,33 +35,41 @@ type databaseOptions struct {
 	isVerified bool
 }
 
-// freeToOpen is what Badger may need to open a database: it writes the logs of the last run to tables.
-const freeToOpen = 64 << 20
+// freeToOpen is what Badger may need to open a database for writing: a new log of twice the memtable's size,
+// tables for up to three logs of the last run, the value log and the file DISCARD.
+func (o databaseOptions) freeToOpen() int64 { return 5*o.memTable + 3<<20 }
 
 // database is a Badger database that survives a full disk.
 type database struct {
 	*badger.DB
 	dir     string
 	options databaseOptions
-	// compacting is held by compactIfDue and close: Badger allows neither during a compaction.
+	log     *slog.Logger
+	// isWaiting is true while DB can only read, because the disk was full when it was opened.
+	isWaiting atomic.Bool
+	lock      *os.File     // the directory of a database that has waited; nil: Badger has the lock
+	replacing sync.RWMutex // exclusive while DB is replaced; taken after compacting
+	// compacting is held by endWaiting, compactIfDue and close: Badger allows none during a compaction.
 	compacting sync.Mutex
 	// Guarded by compacting.
 	compactsAfter uint64             // a compaction is due once a table has this version; 0: none is scheduled
 	mappings      map[uint64]mapping // of the tables, by ID
+	reopenedAt    time.Time
+	reopenErr     error
 
 	hasResidentPages atomic.Bool // tables were used since releasePages
 }
 
-// openDatabase opens the database in dir. Only the agent's user can read it.
-func openDatabase(dir string, tune databaseOptions, log *slog.Logger) (db *database, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, classifyError(err)
+// openDatabase opens the database in dir. Only the agent's user can read it. On a full disk, the database waits for space.
+func openDatabase(dir string, tune databaseOptions, log *slog.Logger) (*database, error) {
+	err := classifyError(os.MkdirAll(dir, 0o700))
+	if errors.Is(err, ErrDiskFull) {
+		return openWaiting(dir, tune, log)
 	}
-	if err := checkUnlocked(dir); err != nil && !tune.isPartition {
+	if err != nil {
 		return nil, err
 	}
-	// With less than minFree it opens all the same, and writes nothing.
-	if err := checkFree(dir, min(tune.minFree, freeToOpen)); err != nil && tune.access == readWrite {
+	if err := checkUnlocked(dir); err != nil && !tune.isPartition {
 		return nil, err
 	}
 	if !tune.isVerified {
@@ -65,26 +77,49 @@ func openDatabase(dir string, tune databaseOptions, log *slog.Logger) (db *datab
 			return nil, err
 		}
 	}
+
+	db, err := openVerified(dir, tune, log)
+	if errors.Is(err, ErrDiskFull) {
+		return openWaiting(dir, tune, log)
+	}
+	return db, err
+}
+
+func openVerified(dir string, tune databaseOptions, log *slog.Logger) (*database, error) {
+	// With less than minFree it opens all the same, and writes nothing.
+	if err := checkFree(dir, tune.freeToOpen()); err != nil && tune.access == readWrite {
+		return nil, err
+	}
 	if err := removeEmptyLogs(dir); err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
-	// Badger panics on some damaged files.
-	defer func() {
-		if p := recover(); p != nil {
-			db, err = nil, fmt.Errorf("open %s: %w: %v", dir, ErrCorrupt, p)
-		}
-	}()
-	b, err := badger.Open(badgerOptions(dir, tune, log))
+	b, err := openBadger(badgerOptions(dir, tune, log))
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", dir, classifyError(err))
+		return nil, err
 	}
-	db = &database{DB: b, dir: dir, options: tune}
+
+	db := &database{DB: b, dir: dir, options: tune, log: log}
 	db.hasResidentPages.Store(true)
 	if tune.access == readOnly {
 		return db, nil
 	}
-	if err := db.reserveBlocks(); err != nil {
+	// If the disk has just become full, checkSpace refuses the writes.
+	if err := db.reserveBlocks(); err != nil && !errors.Is(err, ErrDiskFull) {
 		return nil, errors.Join(err, db.close())
+	}
+	return db, nil
+}
+
+func openBadger(o badger.Options) (db *badger.DB, err error) {
+	// Badger panics on some damaged files.
+	defer func() {
+		if p := recover(); p != nil {
+			db, err = nil, fmt.Errorf("open %s: %w: %v", o.Dir, ErrCorrupt, p)
+		}
+	}()
+	db, err = badger.Open(o)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", o.Dir, classifyError(err))
 	}
 	return db, nil
 }
@@ -152,34 +187,43 @@ func badgerOptions(dir string, tune databaseOptions, log *slog.Logger) badger.Op
 // checkUnlocked returns ErrLocked if another process has the database open. Badger takes the
 // same lock, but its error cannot be told from others.
 func checkUnlocked(dir string) error {
-	f, err := os.Open(dir)
+	lock, err := lockDirectory(dir)
 	if err != nil {
 		return err
 	}
-	defer f.Close() // releases the lock
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
-		pid, readErr := os.ReadFile(filepath.Join(dir, "LOCK"))
-		if readErr != nil {
-			pid = []byte("unknown")
-		}
-		return fmt.Errorf("open %s: %w: process %s has locked it; if a second agent runs, stop it or give this one another agent.data_dir",
-			dir, ErrLocked, bytes.TrimSpace(pid))
+	return lock.Close()
+}
+
+// lockName is the file with the ID of the process that has the lock.
+const lockName = "LOCK"
+
+// lockDirectory takes Badger's lock, until the file is closed.
+func lockDirectory(dir string) (*os.File, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if err == nil {
+		return f, nil
+	}
+
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		pid, _ := os.ReadFile(filepath.Join(dir, lockName)) // missing on a full disk
+		err = fmt.Errorf("open %s: %w: process %s has locked it; if a second agent runs, stop it or give this one another agent.data_dir",
+			dir, ErrLocked, cmp.Or(string(bytes.TrimSpace(pid)), "unknown"))
+	}
+	return nil, errors.Join(err, f.Close())
 }
 
 // checkFree returns ErrDiskFull if fewer than need bytes are free for processes without
 // privileges.
 func checkFree(dir string, need int64) error {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return fmt.Errorf("statfs %s: %w", dir, err)
+	err := freespace.Check(dir, need)
+	if _, isShort := errors.AsType[*freespace.Shortage](err); isShort {
+		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	}
-	if free := int64(st.Bavail) * st.Bsize; free < need {
-		return fmt.Errorf("%w (%s: %d MiB free, %d MiB needed)", ErrDiskFull, dir, free>>20, need>>20)
-	}
-	return nil
+	return err
 }
 
 // reserveBlocks allocates the disk blocks of the memory-mapped files. Badger creates them
@@ -225,16 +269,23 @@ func reserveFile(path string) error {
 
 func hasHoles(st *unix.Stat_t) bool { return st.Blocks*512 < st.Size }
 
-// checkSpace returns ErrDiskFull if too little is free for a write. It includes the space
-// that Badger's next compaction needs for copies of level 0 and the level below.
+// checkSpace returns ErrDiskFull if too little is free for a write.
 func (db *database) checkSpace() error {
+	if err := db.endWaiting(); err != nil {
+		return err
+	}
+	return checkFree(db.dir, db.sumFreeToWrite())
+}
+
+// sumFreeToWrite includes the space that Badger's next compaction needs for copies of level 0 and the level below.
+func (db *database) sumFreeToWrite() int64 {
 	need := db.options.minFree
 	for _, level := range db.Levels() {
 		if level.Level == 0 || level.IsBaseLevel {
 			need += level.Size
 		}
 	}
-	return checkFree(db.dir, need)
+	return need
 }
 
 // close closes the database, which writes memory-mapped files. If they cannot be written, Badger
@@ -243,7 +294,8 @@ func (db *database) checkSpace() error {
 func (db *database) close() error {
 	db.compacting.Lock()
 	defer db.compacting.Unlock()
-	if db.options.access == readOnly {
+	if db.options.access == readOnly || db.isWaiting.Load() {
+		defer db.unlock()
 		return classifyError(db.DB.Close())
 	}
 	if err := checkFree(db.dir, 3*db.options.memTable); errors.Is(err, ErrDiskFull) {
@@ -252,6 +304,7 @@ func (db *database) close() error {
 	if err := unix.Faccessat(unix.AT_FDCWD, db.dir, unix.W_OK, unix.AT_EACCESS); err != nil { // deleted, or read-only
 		return errors.Join(fmt.Errorf("close %s: %w", db.dir, err), classifyError(db.Sync()))
 	}
+	defer db.unlock()
 	return classifyError(db.DB.Close())
 }
 

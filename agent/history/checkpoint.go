@@ -111,6 +111,9 @@ func verifyJournal(dir string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkFree(dir, journalOptions.freeToOpen()+measureDiskUsage(dir)); err != nil {
+		return err
+	}
 	copyDir := filepath.Join(dir, "verify")
 	defer os.RemoveAll(copyDir) // else the next start does
 	if err := copyDatabase(dir, copyDir); err != nil {
@@ -120,8 +123,31 @@ func verifyJournal(dir string) error {
 	if err != nil {
 		return err
 	}
+	return errors.Join(verifyCheckpoint(db, want), db.close())
+}
+
+// verifyJournalInPlace is for a disk without space for a copy. It returns the journal's database, which waits for space.
+func verifyJournalInPlace(dir string) (*database, error) {
+	want, err := readCheckpoint(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := verifyTables(badgerOptions(dir, journalOptions, slog.Default())); err != nil {
+		return nil, err
+	}
+	db, err := openWaiting(dir, journalOptions, slog.Default())
+	if err != nil {
+		return nil, err
+	}
+	if err := verifyCheckpoint(db, want); err != nil {
+		return nil, errors.Join(err, db.close())
+	}
+	return db, nil
+}
+
+func verifyCheckpoint(db *database, want checkpoint) error {
 	got, err := computeCheckpoint(db)
-	if err := errors.Join(err, db.close()); err != nil {
+	if err != nil {
 		return err
 	}
 	// The version alone proves no loss: it also falls when a compaction drops deleted keys.

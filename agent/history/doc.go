@@ -31,10 +31,11 @@
 // Badger writes to memory-mapped files, so that a full disk would kill the process. Both
 // therefore refuse to write with [ErrDiskFull] while too little is free, and reserve the
 // blocks of their logs in advance. The process can still die if another program fills the
-// disk while Badger compacts.
+// disk while Badger compacts. Both open on a full disk, also after a crash, and can be read.
 //
 // # Use
 //
 // All methods may be called concurrently. Badger's goroutines end with Close. No exported
-// declaration has a type of Badger. Of headroom, the package imports only mesh/durable.
+// declaration has a type of Badger. Of headroom, the package imports only mesh/durable and
+// agent/internal/support/freespace.
 package history

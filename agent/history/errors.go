@@ -38,9 +38,7 @@ func (e damagedJournalError) Unwrap() []error { return []error{ErrCorrupt, e.cau
 
 type diskFull struct{}
 
-func (diskFull) Error() string {
-	return "too little disk space is free for the history; writing resumes when there is more"
-}
+func (diskFull) Error() string { return "too little disk space is free" }
 func (diskFull) Unwrap() error { return syscall.ENOSPC }
 
 // classifyError wraps an error of Badger in that of this package with the same meaning.

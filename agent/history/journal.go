@@ -20,34 +20,57 @@ type Journal struct {
 
 	mu             sync.Mutex // one change at a time; guards what follows
 	checkpoint     checkpoint
-	checkpointFile *os.File
+	checkpointFile *os.File // nil until there is space for it
 }
 
 // journalOptions keep enough space free for the record that ends a migration.
 var journalOptions = databaseOptions{memTable: 1 << 20, sync: true, minFree: 8 << 20}
 
 // OpenJournal opens or creates the journal in dir. If the journal is damaged, the error wraps
-// ErrCorrupt and no file is changed. It wraps ErrLocked if another process has the journal open.
+// ErrCorrupt and no file is changed, except that a full disk costs the unreadable end of its log.
+// It wraps ErrLocked if another process has the journal open. On a full disk the journal can be
+// read, and written once there is space.
 func OpenJournal(dir string) (*Journal, error) {
-	if err := verifyJournal(dir); err != nil {
-		if isDamage(err) {
-			return nil, damagedJournalError{cause: err}
-		}
-		return nil, fmt.Errorf("journal: %w", err)
-	}
-	db, err := openDatabase(dir, journalOptions, slog.Default())
+	db, err := openVerifiedJournal(dir)
 	if err != nil {
-		return nil, fmt.Errorf("journal: %w", err)
+		return nil, err
 	}
+
 	j := &Journal{db: db}
 	j.checkpoint, err = computeCheckpoint(db)
-	if err == nil {
-		j.checkpointFile, err = createCheckpointFile(dir, j.checkpoint)
+	if err == nil && !db.isWaiting.Load() {
+		err = j.openCheckpointFile()
 	}
-	if err != nil {
-		return nil, fmt.Errorf("journal: %w", errors.Join(classifyError(err), db.close()))
+	if err != nil && !errors.Is(err, ErrDiskFull) {
+		return nil, fmt.Errorf("journal: %w", errors.Join(err, db.close()))
 	}
 	return j, nil
+}
+
+func openVerifiedJournal(dir string) (db *database, err error) {
+	err = verifyJournal(dir)
+	if errors.Is(err, ErrDiskFull) {
+		db, err = verifyJournalInPlace(dir)
+	}
+	if err != nil && isDamage(err) {
+		return nil, damagedJournalError{cause: err}
+	}
+
+	if err == nil && db == nil {
+		db, err = openDatabase(dir, journalOptions, slog.Default())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("journal: %w", err)
+	}
+	return db, nil
+}
+
+// openCheckpointFile does nothing if the file is open.
+func (j *Journal) openCheckpointFile() (err error) {
+	if j.checkpointFile == nil {
+		j.checkpointFile, err = createCheckpointFile(j.db.dir, j.checkpoint)
+	}
+	return classifyError(err)
 }
 
 // Put sets the value of key. The key has 1 to 512 bytes, the value at most 64 KiB. After
@@ -73,6 +96,9 @@ func (j *Journal) update(what, key string, fn func(*badger.Txn) error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	err := j.db.checkSpace()
+	if err == nil {
+		err = j.openCheckpointFile()
+	}
 	if err == nil {
 		// A migration must be able to end even so: the journal only takes more space than it needs.
 		if err := j.compactIfDue(); err != nil {

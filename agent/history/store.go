@@ -153,8 +153,9 @@ type logRef struct {
 }
 
 // Open opens or creates the store in o.Dir. It returns ErrLocked if another process has it
-// open, and ErrDiskFull on a full disk. If the database is damaged, Open renames it to
-// o.Dir + ".damaged" and creates a new one. If only one period is damaged, it renames only that.
+// open. On a full disk the store can be read, and Err says what to free. If the database is
+// damaged, Open renames it to o.Dir + ".damaged" and creates a new one. If only one period is
+// damaged, it renames only that.
 func Open(o Options) (*Store, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -181,6 +182,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("history: %w", errors.Join(err, db.close()))
 	}
 	s.clock = s.loadClockCheck()
+	s.reportFlush(db.checkSpace())
 	return s, nil
 }
 
@@ -357,6 +359,9 @@ func (s *Store) Close() error {
 
 // deleteKeys deletes keys.
 func (s *Store) deleteKeys(keys [][]byte) error {
+	if err := s.db.endWaiting(); err != nil {
+		return err
+	}
 	wb := s.db.NewWriteBatch()
 	defer wb.Cancel()
 	for _, k := range keys {

@@ -82,8 +82,8 @@ func findFirstLoggedVersion(dir string) uint64 {
 		return 0
 	}
 	defer file.Close()
-	const fileHeaderSize, entryFlagsSize, maxKeySize = 20, 2, 2 * maxName
-	entry, err := io.ReadAll(io.NewSectionReader(file, fileHeaderSize+entryFlagsSize, 2*maxKeySize))
+	const maxKeySize = 2 * maxName
+	entry, err := io.ReadAll(io.NewSectionReader(file, logHeaderSize+entryFlagsSize, 2*maxKeySize))
 	if err != nil {
 		return 0
 	}
