@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"headroom/agent/internal/health/notify"
 	"headroom/agent/internal/health/notify/target"
 	"headroom/agent/internal/safety"
+	"headroom/agent/internal/support/freespace"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -71,6 +73,9 @@ func (a *Agent) findDamage() []health.Problem {
 	if journal, isDamaged := a.opts.Journal.(damagedJournal); isDamaged {
 		found.add(health.JournalDamaged, "it refuses all migrations: "+journal.cause.Error())
 	}
+	if shortage, isFull := a.findDiskShortage(); isFull {
+		found.add(health.DataDiskFull, "it stores no history, plans no migration and accepts no VM: "+shortage.Error())
+	}
 	if a.opts.historyReplaced {
 		found.add(health.HistoryDamaged, "the history was damaged, and was moved to "+filepath.Join(a.opts.Config.Agent.DataDir, "history.damaged"))
 	}
@@ -92,6 +97,11 @@ func (a *Agent) findDamage() []health.Problem {
 		found.add(health.CertificateExpiring, "its certificate expires on "+expiry.Format(time.DateOnly))
 	}
 	return found
+}
+
+// findDiskShortage covers the journal too, which needs less space than the history.
+func (a *Agent) findDiskShortage() (shortage *freespace.Shortage, isFull bool) {
+	return errors.AsType[*freespace.Shortage](a.opts.Store.Err())
 }
 
 // hostChecker finds the problems of this host's operation. It remembers the previous check, and one goroutine uses it.
@@ -120,9 +130,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 		found = append(found, c.findReliefAboveCeiling(now)...)
 	}
 	found = append(found, a.notifier.FindProblems()...)
-	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
-		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
-	}
+	found = append(found, c.findMissingData(now)...)
 	if why := a.gate.WhyUnstable(); why != "" {
 		found.add(health.HostUnstable, why)
 	}
@@ -141,6 +149,18 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 	}
 	if unmeasured > 0 {
 		found.add(health.SamplerLimit, fmt.Sprintf("the sampler is at its limit, and does not measure %d of its VMs", unmeasured))
+	}
+	return found
+}
+
+// findMissingData leaves out what findDamage reports.
+func (c *hostChecker) findMissingData(now *view.View) (found findings) {
+	reported := 0
+	if _, isFull := c.a.findDiskShortage(); isFull {
+		reported++
+	}
+	if len(now.Host.Missing) > reported && c.a.checkJournal() == nil {
+		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
 	}
 	return found
 }

@@ -1,6 +1,9 @@
 package orders
 
-import "errors"
+import (
+	"errors"
+	"syscall"
+)
 
 // BeginSleepDrain lets this host empty itself in order to sleep. It replaces no order of an operator's.
 func (s *Store) BeginSleepDrain(d Drain) error {
@@ -20,5 +23,10 @@ func (s *Store) EndSleepDrain() error {
 	if s.saved.Drain == nil || !s.saved.Drain.ForSleep {
 		return nil
 	}
-	return s.save(func(o *savedCommands) { o.Drain = nil })
+	err := s.save(func(o *savedCommands) { o.Drain = nil })
+	if errors.Is(err, syscall.ENOSPC) { // the next start ends it again
+		s.saved.Drain = nil
+		return nil
+	}
+	return err
 }

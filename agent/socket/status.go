@@ -7,6 +7,7 @@ import (
 	"math"
 	"runtime"
 	"slices"
+	"syscall"
 	"time"
 
 	"headroom/agent/api"
@@ -119,8 +120,11 @@ func (s *Source) meshStatus() api.MeshStatus {
 func (s *Source) historyStatus() api.HistoryStatus {
 	stats := s.opts.Store.Stats()
 	out := api.HistoryStatus{Bytes: stats.DiskBytes, Samples: stats.Appended, BytesPerSample: stats.BytesPerPoint, Corrupt: stats.Corrupt}
-	for _, err := range []error{s.opts.Store.Err(), s.opts.Decisions.Err(), s.opts.Migrations.Err()} {
-		if err != nil {
+	if err := s.opts.Store.Err(); err != nil {
+		out.Error = err.Error()
+	}
+	for _, err := range []error{s.opts.Decisions.Err(), s.opts.Migrations.Err()} {
+		if err != nil && !errors.Is(err, syscall.ENOSPC) { // only the store knows whether the disk is still full
 			out.Error = err.Error()
 		}
 	}

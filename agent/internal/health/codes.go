@@ -23,6 +23,7 @@ const (
 	IDConflict          Code = "id_conflict"
 	CertificateExpired  Code = "certificate_expired"
 	JournalDamaged      Code = "journal_damaged"
+	DataDiskFull        Code = "data_disk_full"
 	HostDegraded        Code = "host_degraded"
 	Contention          Code = "contention"
 	StorageHung         Code = "storage_hung"
@@ -98,6 +99,9 @@ var kinds = map[Code]kind{
 	JournalDamaged: {severity: api.SeverityCritical, disablesHost: true,
 		remedy: "pause the cluster, and resolve what `headroom orphans` lists on each host. Then stop the agent of {host}, " +
 			"rename its directory journal to journal.damaged, start it, and resume. See 'The journal is damaged' in the troubleshooting guide"},
+	DataDiskFull: {severity: api.SeverityCritical, endDelay: 1, mayRecur: true, disablesHost: true,
+		remedy: "to find large files, run `du -xah | sort -h | tail -20` in that directory on {host}. " +
+			"Delete nothing in agent.data_dir; the agent resumes by itself"},
 	StorageHung: {severity: api.SeverityCritical, endDelay: 1,
 		remedy: "check the storage and its network, for Ceph with `ceph health detail`; do not restart or migrate these VMs: they resume when it answers"},
 	VMHung: {severity: api.SeverityCritical, endDelay: 1,

@@ -2,10 +2,12 @@ package power
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"headroom/agent/migration"
@@ -86,9 +88,23 @@ func (b *Book) change(edit func(*kept) (isChanged bool)) error {
 	return nil
 }
 
+// changeAtStart keeps the change in memory if the disk is full. The next change writes it, or the next start repeats it.
+func (b *Book) changeAtStart(edit func(*kept) (isChanged bool)) error {
+	var changed *kept
+	err := b.change(func(k *kept) bool {
+		changed = k
+		return edit(k)
+	})
+	if errors.Is(err, syscall.ENOSPC) {
+		b.now.Store(changed)
+		return nil
+	}
+	return err
+}
+
 // noteStart notes a start of the agent, and reports whether that ends a sleep.
 func (b *Book) noteStart(bootID string, now time.Time) (isBack bool, err error) {
-	err = b.change(func(k *kept) bool {
+	err = b.changeAtStart(func(k *kept) bool {
 		isBack = k.Sleep != nil && k.Sleep.BootID != bootID && k.Sleep.BootID != ""
 		if !isBack && !k.WitnessSince.IsZero() {
 			return false
@@ -110,7 +126,7 @@ func (b *Book) noteStart(bootID string, now time.Time) (isBack bool, err error) 
 // forgetCluster empties the book of a host that stands alone. Nobody tells it of a sleep meanwhile, so it is no witness,
 // and the cluster that it joins next has not woken it yet.
 func (b *Book) forgetCluster() error {
-	return b.change(func(k *kept) bool {
+	return b.changeAtStart(func(k *kept) bool {
 		wasInCluster := !k.WitnessSince.IsZero()
 		*k = kept{}
 		return wasInCluster

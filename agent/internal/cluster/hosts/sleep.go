@@ -2,8 +2,10 @@ package hosts
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"headroom/agent/names"
@@ -86,7 +88,11 @@ func (inv *Inventory) ReplaceSleep(next Sleep, accept func(known Sleep) bool) (i
 
 // ForgetSleeps forgets which hosts sleep or have slept.
 func (inv *Inventory) ForgetSleeps() error {
-	return inv.records.Commit(func(all map[planner.HostID]record) { dropSleeps(all, func(*Sleep) bool { return true }) })
+	inv.records.Edit(func(all map[planner.HostID]record) { dropSleeps(all, func(*Sleep) bool { return true }) })
+	if err := inv.records.Flush(); !errors.Is(err, syscall.ENOSPC) { // after a full disk, a later Flush writes it
+		return err
+	}
+	return nil
 }
 
 func dropSleeps(all map[planner.HostID]record, isDropped func(*Sleep) bool) {

@@ -24,7 +24,7 @@ func checkMachineID() Finding {
 	return newOK(check, string(b[:32]))
 }
 
-// checkDiskSpace does not ask the agent, which cannot start on a full disk.
+// checkDiskSpace does not ask the agent, which may not be running.
 func checkDiskSpace(cfg config.Config) Finding {
 	const check = "disk space"
 	dir := cfg.Agent.DataDir
