@@ -17,13 +17,17 @@ const troublePressure = 0.2
 func (a *Agent) readCounters(ctx context.Context, inv *inventory) {
 	selective, ok := a.driver.(driver.SelectiveMeter)
 	if ok && selective.CounterSource() != nil {
-		inv.memory, inv.disks = a.counters.Poll(ctx, selective.CounterSource(), inv.domains)
+		latest := a.counters.Poll(ctx, selective.CounterSource(), inv.domains)
+		inv.memory, inv.disks, inv.counterGaps = latest.Memory, latest.Disks, latest.Gaps
 		return
 	}
 
 	inv.memory, _ = a.driver.Memory(ctx)
 	if meter, ok := a.driver.(platform.DiskMeter); ok {
 		inv.disks, _ = meter.DiskStats(ctx)
+	}
+	if finder, ok := a.driver.(driver.CounterGapFinder); ok {
+		inv.counterGaps = finder.FindCounterGaps(inv.domains)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/host"
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/storagespace"
 	"headroom/agent/platform"
@@ -24,6 +25,8 @@ type inventory struct {
 	info    platform.HostInfo
 	host    host.Status
 	uplinks host.Uplinks
+	// counterGaps says why VMs are missing from memory and disks.
+	counterGaps map[string]counters.Gap
 	// err says why the domains are not known, and hostErr why the host's capacity is
 	// not.
 	err, hostErr error

@@ -125,6 +125,7 @@ func (l *loop) applyInventory(inv inventory) {
 	if inv.err == nil {
 		l.hasInventory = true
 		l.vms.SetDomains(inv.domains, inv.memory)
+		l.vms.SetCounterGaps(inv.counterGaps)
 		l.observeAllocation()
 	}
 	l.vms.SetStoragePools(listLocations(inv.pools))

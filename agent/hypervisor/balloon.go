@@ -3,9 +3,7 @@ package hypervisor
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -30,48 +28,34 @@ func (d *Libvirt) Memory(ctx context.Context) (map[string]MemoryStats, error) {
 	if !d.dialect.complete {
 		return nil, nil
 	}
-	return d.readMemory(ctx, isAnyDomain)
-}
 
-func (d *Libvirt) readMemory(ctx context.Context, isWanted func(id string) bool) (map[string]MemoryStats, error) {
-	balloons, err := callLibvirt(ctx, d, d.listPool, "memory", func(c *libvirt.Connect) (map[string]*libvirt.DomainStatsBalloon, error) {
-		return readBalloons(c, isWanted)
-	})
+	all, err := d.listDomains(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the guests' memory: %w", err)
 	}
-	out := map[string]MemoryStats{}
-	for id, balloon := range balloons {
-		if stats, ok := parseBalloon(balloon, d.definitions.findTuning(id).balloonPeriod); ok {
-			out[id] = stats
-		}
+
+	var ids []string
+	for _, x := range all {
+		ids = append(ids, x.id)
 	}
-	if d.o.SetsBalloonPeriod {
-		d.setBalloonPeriods(ctx, d.seen.listRunning())
-	}
-	return out, nil
+	return d.readGuests(ctx, ids, counterKinds{memory: true}).Memory, nil
 }
 
-func readBalloons(c *libvirt.Connect, isWanted func(id string) bool) (map[string]*libvirt.DomainStatsBalloon, error) {
-	wanted, err := selectDomains(c, libvirt.CONNECT_LIST_DOMAINS_ACTIVE, isWanted)
-	if err != nil || len(wanted) == 0 { // an empty list would stand for all domains
-		return nil, err
-	}
-	defer freeDomains(wanted)
-
-	stats, err := c.GetAllDomainStats(slices.Collect(maps.Values(wanted)), libvirt.DOMAIN_STATS_BALLOON,
-		libvirt.CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE|libvirt.CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT)
+// readBalloon returns nil for a domain that is shut off.
+func readBalloon(x *libvirt.Domain) (balloon *libvirt.DomainStatsBalloon, err error) {
+	c, err := x.DomainGetConnect()
 	if err != nil {
 		return nil, err
 	}
-	out := map[string]*libvirt.DomainStatsBalloon{}
+	defer func() { _, _ = c.Close() }() // it only drops this reference
+
+	stats, err := c.GetAllDomainStats([]*libvirt.Domain{x}, libvirt.DOMAIN_STATS_BALLOON,
+		libvirt.CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE|libvirt.CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT)
 	for i := range stats {
-		if id, err := stats[i].Domain.GetUUIDString(); err == nil && stats[i].Balloon != nil {
-			out[id] = stats[i].Balloon
-		}
+		balloon = stats[i].Balloon
 		_ = stats[i].Domain.Free() // fails only for a domain that is not one
 	}
-	return out, nil
+	return balloon, err
 }
 
 // parseBalloon converts libvirt's figures, which are in KiB. It reports false if they are missing or stale.
@@ -107,7 +91,7 @@ func (d *Libvirt) setBalloonPeriods(ctx context.Context, ids []string) {
 	changes := 0
 	for _, id := range ids {
 		dom, isSettled := d.findSettled(id)
-		if !isSettled || dom.Job != "" || !d.definitions.claimPeriodChange(id, time.Now()) {
+		if !isSettled || dom.Job != "" || !d.definitions.claimPeriodChange(id, time.Now()) || d.isStalled(ctx, id) {
 			continue
 		}
 		err := d.changeDomain(ctx, id, "set the memory statistics period of", func(x *libvirt.Domain) error {

@@ -270,6 +270,10 @@ func (d *Libvirt) DirtyRate(ctx context.Context, id string) (float64, error) {
 	if !d.dialect.complete {
 		return 0, errors.New("libvirt cannot measure it for this hypervisor")
 	}
+	if d.isStalled(ctx, id) {
+		return 0, fmt.Errorf("measure dirty rate of domain %s: %w: its QEMU hangs", id, ErrTimeout)
+	}
+
 	_, err := callOnDomain(ctx, d, d.domainPool, id, "measure dirty rate of", func(dom *libvirt.Domain) (struct{}, error) {
 		p, err := readProgress(dom)
 		if err != nil {

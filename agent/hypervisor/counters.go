@@ -2,55 +2,128 @@ package hypervisor
 
 import (
 	"context"
-	"slices"
+	"errors"
+	"time"
 
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/internal/counters"
 	"headroom/agent/platform"
 )
+
+// maxCounterCalls limits the readings that have not returned. Each occupies one of libvirtd's twenty workers.
+const maxCounterCalls = 8
+
+// counterKinds selects what is read of each VM.
+type counterKinds struct{ memory, disks bool }
+
+// guestCounters is one reading of one VM.
+type guestCounters struct {
+	gap     counters.Gap
+	balloon *libvirt.DomainStatsBalloon
+	disks   []platform.DiskStats
+}
 
 // ReadCounters is Memory and DiskStats for some of the listed VMs. It leaves out what cannot be read now. PollDomains then
 // finds out whether those VMs hang.
 func (d *Libvirt) ReadCounters(ctx context.Context, ids []string) (map[string]MemoryStats, map[string][]platform.DiskStats) {
+	readings := d.ReadGuests(ctx, ids)
+	return readings.Memory, readings.Disks
+}
+
+// ReadGuests is ReadCounters with the causes of what it leaves out. It reads the VMs in their order, until its time is up.
+func (d *Libvirt) ReadGuests(ctx context.Context, ids []string) counters.Readings {
 	if !d.dialect.complete {
-		return nil, nil
+		return counters.Readings{}
 	}
-	isWanted := func(id string) bool { return slices.Contains(ids, id) }
+	return d.readGuests(ctx, ids, counterKinds{memory: true, disks: true})
+}
 
-	// The balloons come first. A QEMU that hangs then shows as busy, and does not hold up the disks of the other VMs.
-	memory, memoryErr := d.readMemory(ctx, isWanted)
-	disks, disksErr := d.readDiskStats(ctx, isWanted)
-	if memoryErr != nil || disksErr != nil {
-		for _, id := range ids {
-			d.changed.NoteChange(id)
+// readGuests makes a call for each VM, so that one that hangs affects no other.
+func (d *Libvirt) readGuests(ctx context.Context, ids []string, kinds counterKinds) counters.Readings {
+	deadline := time.Now().Add(2 * d.o.Timeout)
+	for _, id := range ids {
+		d.mainLoops.FindStall(d.seen.recallPID(id)) // so that the waits for stalled ones overlap
+	}
+
+	out := counters.NewReadings()
+	for _, id := range ids {
+		if time.Now().After(deadline) {
+			out.Gaps[id] = counters.Postponed
+			continue
+		}
+
+		guest := d.readGuest(ctx, id, kinds)
+		if guest.gap != counters.NoGap {
+			out.Gaps[id] = guest.gap
+			d.changed.NoteChange(id) // its next description shows whether it hangs
+			continue
+		}
+
+		if len(guest.disks) > 0 {
+			out.Disks[id] = guest.disks
+		}
+		if guest.balloon == nil {
+			continue
+		}
+		if stats, ok := parseBalloon(guest.balloon, d.definitions.findTuning(id).balloonPeriod); ok {
+			out.Memory[id] = stats
 		}
 	}
-	return memory, disks
+
+	if kinds.memory && d.o.SetsBalloonPeriod {
+		d.setBalloonPeriods(ctx, d.seen.listRunning())
+	}
+	return out
 }
 
-// selectDomains lists the domains in a state, and returns the wanted ones by UUID. Free them with freeDomains.
-func selectDomains(c *libvirt.Connect, state libvirt.ConnectListAllDomainsFlags, isWanted func(id string) bool) (map[string]*libvirt.Domain, error) {
-	all, err := c.ListAllDomains(state)
-	if err != nil {
-		return nil, err
+func (d *Libvirt) readGuest(ctx context.Context, id string, kinds counterKinds) guestCounters {
+	if d.isStalled(ctx, id) {
+		return guestCounters{gap: counters.QEMUHangs}
 	}
 
-	wanted := map[string]*libvirt.Domain{}
-	for i := range all {
-		id, err := all[i].GetUUIDString()
-		if err == nil && isWanted(id) {
-			wanted[id] = &all[i]
-		} else {
-			_ = all[i].Free() // fails only for a domain that is not one
-		}
+	ctx, cancel := context.WithTimeout(ctx, maxMonitorTime)
+	defer cancel()
+	guest, err := callOnDomain(ctx, d, d.counterPool, id, "read the counters of", func(x *libvirt.Domain) (guestCounters, error) {
+		return d.askMonitor(id, x, kinds)
+	})
+
+	switch {
+	case err == nil:
+		return guest
+	case errors.Is(err, ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+		return guestCounters{gap: counters.QEMUHangs}
+	case errors.Is(err, ErrOverloaded):
+		return guestCounters{gap: counters.OthersHang}
 	}
-	return wanted, nil
+	return guestCounters{gap: counters.PlatformFails}
 }
 
-func freeDomains(domains map[string]*libvirt.Domain) {
-	for _, x := range domains {
-		_ = x.Free() // fails only for a domain that is not one
+// askMonitor does not queue behind another command.
+func (d *Libvirt) askMonitor(id string, x *libvirt.Domain, kinds counterKinds) (guest guestCounters, err error) {
+	control, err := x.GetControlInfo(0)
+	switch {
+	case calls.HasCode(err, libvirt.ERR_NO_SUPPORT): // libvirt's test driver
+	case err != nil:
+		return guestCounters{}, err
+	case control.State == libvirt.DOMAIN_CONTROL_ERROR, time.Duration(control.StateTime)*time.Millisecond > maxMonitorTime:
+		return guestCounters{gap: counters.QEMUHangs}, nil
+	case control.State != libvirt.DOMAIN_CONTROL_OK:
+		return guestCounters{gap: counters.QEMUIsBusy}, nil
 	}
+
+	if kinds.disks {
+		guest.disks = d.readDisks(id, x)
+	}
+	if !kinds.memory {
+		return guest, nil
+	}
+	guest.balloon, err = readBalloon(x)
+	return guest, err
 }
 
-func isAnyDomain(string) bool { return true }
+// isStalled reports whether a command to the QEMU of a listed VM would hang, as far as the kernel tells.
+func (d *Libvirt) isStalled(ctx context.Context, id string) bool {
+	return d.mainLoops.IsStalled(ctx, d.seen.recallPID(id))
+}

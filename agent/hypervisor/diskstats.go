@@ -22,28 +22,10 @@ func (d *Libvirt) DiskStats(ctx context.Context) (map[string][]platform.DiskStat
 	if !d.dialect.complete {
 		return nil, nil
 	}
-	return d.readDiskStats(ctx, isAnyDomain)
-}
-
-func (d *Libvirt) readDiskStats(ctx context.Context, isWanted func(id string) bool) (map[string][]platform.DiskStats, error) {
-	// QEMU may wait for dead storage, which must not occupy the connections that list and migrate VMs.
-	out, err := callLibvirt(ctx, d, d.storagePool, "disk statistics", func(c *libvirt.Connect) (map[string][]platform.DiskStats, error) {
-		running, err := selectDomains(c, libvirt.CONNECT_LIST_DOMAINS_RUNNING, isWanted)
-		defer freeDomains(running)
-
-		out := map[string][]platform.DiskStats{}
-		for id, x := range running {
-			disks := d.readDisks(id, x)
-			if len(disks) > 0 {
-				out[id] = disks
-			}
-		}
-		return out, err
-	})
-	if err != nil {
+	if err := d.eventLink.checkConnected(); err != nil {
 		return nil, fmt.Errorf("read the VMs' disk counters: %w", err)
 	}
-	return out, nil
+	return d.readGuests(ctx, d.seen.listRunning(), counterKinds{disks: true}).Disks, nil
 }
 
 // blockReading is the last reading of a VM's disks.
@@ -56,15 +38,10 @@ type blockReading struct {
 	isActive bool
 }
 
-// readDisks returns nothing while the VM's monitor is busy. Idle disks take one call together, and others two each.
+// readDisks returns nothing for a VM that is paused or migrates. Idle disks take one call together, and others two each.
 func (d *Libvirt) readDisks(id string, x *libvirt.Domain) []platform.DiskStats {
 	dom, isSettled := d.findSettled(id)
 	if !isSettled {
-		return nil
-	}
-	control, err := x.GetControlInfo(0)
-	if err != nil || control.State != libvirt.DOMAIN_CONTROL_OK {
-		d.changed.NoteChange(id) // it may hang
 		return nil
 	}
 

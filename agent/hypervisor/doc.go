@@ -5,7 +5,7 @@
 // # Polling
 //
 // Domains, Memory and DiskStats ask libvirt about every VM. The agent's inventory uses
-// PollDomains and ReadCounters instead, which ask only about some.
+// PollDomains and ReadGuests instead, which ask only about some.
 //
 // # Calls that hang
 //
@@ -13,7 +13,8 @@
 // goroutine and a connection of its own, and a timeout (internal/calls). A call that timed
 // out may still take effect. Until it returns, no second call of that kind starts on the same
 // domain: one hanging domain cannot use up all connections. Disk checks have limits of their
-// own (storage.go), because the kernel may never return from dead storage.
+// own (storage.go), because the kernel may never return from dead storage. So have the
+// readings of counters (counters.go), which skip each QEMU that the kernel shows as blocked.
 //
 // # Lost connections
 //

@@ -82,7 +82,7 @@ func (d *Libvirt) describeAll(ctx context.Context, all []domainRef) []*Domain {
 	found := make([]*Domain, len(all))
 	work := make(chan int)
 	var wg sync.WaitGroup
-	for range maxListCalls - 1 { // leaves one for Memory
+	for range maxListCalls - 1 { // leaves one for another list
 		wg.Go(func() {
 			for i := range work {
 				found[i] = d.describeListed(ctx, all[i])
@@ -210,6 +210,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 	}
 	if dom.State.Live() && d.dialect.processes {
 		dom.PID = d.pids.FindProcess(dom.Name, dom.ID)
+		d.checkMainLoop(&dom)
 		dom.IsPrelaunch = d.isPrelaunch(ctx, &dom)
 	}
 	isOffline := !dom.State.Live() && depth == inspectAll
@@ -304,14 +305,27 @@ func readControl(dom *Domain, x *libvirt.Domain) (ok bool, err error) {
 		dom.BlockMigration("QEMU's monitor does not answer")
 		return false, nil
 	case control.State != libvirt.DOMAIN_CONTROL_OK:
-		if since := time.Duration(control.StateTime) * time.Millisecond; since > maxMonitorTime {
-			dom.BlockMigration(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
-		}
-		setJob(dom, JobMonitorCommand)
+		markUnanswered(dom, time.Duration(control.StateTime)*time.Millisecond)
 		dom.Incoming = dom.State == Paused && (dom.Reason == ReasonMigration || dom.Reason == reasonStarting)
 		return false, nil
 	}
 	return true, nil
+}
+
+// checkMainLoop finds the QEMUs that hang without a command, because none is sent to them.
+func (d *Libvirt) checkMainLoop(dom *Domain) {
+	length, _ := d.mainLoops.FindStall(dom.PID)
+	if length >= qemu.StallTime {
+		markUnanswered(dom, length)
+	}
+}
+
+// markUnanswered records that QEMU has taken no further command for some time.
+func markUnanswered(dom *Domain, length time.Duration) {
+	if length > maxMonitorTime {
+		dom.BlockMigration(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", length.Round(time.Second)))
+	}
+	setJob(dom, JobMonitorCommand)
 }
 
 // readJob reads the domain's job.

@@ -43,6 +43,13 @@ func (l *lastSeen) listRunning() []string {
 	return slices.Collect(maps.Keys(l.domains))
 }
 
+// recallPID returns 0 if the VM's process is not known.
+func (l *lastSeen) recallPID(id string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.domains[id].PID
+}
+
 func (l *lastSeen) recallBlocks(id string) blockReading {
 	l.mu.Lock()
 	defer l.mu.Unlock()

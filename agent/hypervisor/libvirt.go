@@ -65,6 +65,7 @@ type Libvirt struct {
 	// migratePool for migrations. So none of these has to wait for another.
 	listPool, domainPool, migratePool *calls.Pool
 	storagePool                       *calls.Pool // for looks at disks, which may hang
+	counterPool                       *calls.Pool // for the counters of QEMUs, which may hang
 	eventLink                         *eventLink
 	events                            *EventQueue
 	completed                         mailbox[libvirt.DomainJobInfo] // jobs with their measurements
@@ -75,6 +76,7 @@ type Libvirt struct {
 	closeOnce                         sync.Once
 	wg                                sync.WaitGroup
 	pids                              qemu.Processes
+	mainLoops                         qemu.MainLoops
 	seen                              lastSeen
 	polled                            polledDomains
 	changed                           changes.Tracker
@@ -130,10 +132,12 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	d.finder = storage.NewFinder(o.SharedPaths)
 	d.networkDisks = netdisk.NewChecker(d.identifyRBDImage)
 	d.pids = qemu.Processes{RunDir: o.RunDir, ProcDir: o.ProcDir}
+	d.mainLoops.ProcDir = o.ProcDir
 	fresh := func() (*libvirt.Connect, error) { return dial(o.URI) }
 	d.listPool, d.domainPool = calls.NewPool(maxListCalls, fresh), calls.NewPool(maxDomainCalls, fresh)
 	d.migratePool = calls.NewPool(maxMigrateCalls, fresh)
 	d.storagePool = calls.NewPool(maxStorageCalls, fresh)
+	d.counterPool = calls.NewPool(maxCounterCalls, fresh)
 	d.poolList.read = d.listPools
 	d.eventLink = &eventLink{d: d, err: fmt.Errorf("%w yet", ErrNotConnected)}
 	d.eventLink.connect(ctx)
@@ -161,7 +165,7 @@ func (o *Options) setDefaults() {
 }
 
 func (d *Libvirt) allPools() []*calls.Pool {
-	return []*calls.Pool{d.listPool, d.domainPool, d.storagePool, d.migratePool}
+	return []*calls.Pool{d.listPool, d.domainPool, d.storagePool, d.counterPool, d.migratePool}
 }
 
 // LibraryVersion returns the version of the libvirt library, as major*1,000,000 +

@@ -15,7 +15,7 @@ import (
 	"headroom/tests/lab/image"
 )
 
-// polledHost has the running VMs "one" and "six", with so many disks, and the VM "off".
+// polledHost usually has the running VMs "one" and "six", with so many disks, and the VM "off".
 type polledHost struct {
 	*lab.Host
 	t      *testing.T
@@ -87,7 +87,8 @@ func (h *polledHost) countLeastCalls(prepare func()) int {
 
 const repeatedPolls = 5
 
-func TestPollingCostFollowsChange(t *testing.T) {
+// newPolledHost has no VMs yet. Its driver takes the processes from procDir; "": from /proc.
+func newPolledHost(t *testing.T, procDir string) *polledHost {
 	l, _ := realHosts(t, 1)
 	dir, err := os.MkdirTemp(image.Dir, "polled-") // a shared path
 	h := &polledHost{Host: l.Host(0), t: t, dir: dir}
@@ -99,10 +100,15 @@ func TestPollingCostFollowsChange(t *testing.T) {
 	h.driver, err = hypervisor.Open(t.Context(), hypervisor.Options{
 		URI:    "qemu+unix:///system?socket=" + h.OutsidePath("/run/libvirt/libvirt-sock"),
 		RunDir: fmt.Sprintf("/proc/%d/root/run/libvirt/qemu", libvirtd), Timeout: 2 * time.Second, SharedPaths: []string{image.Dir},
+		ProcDir: procDir,
 	})
 	h.failOn(err)
-	defer h.driver.Close()
+	t.Cleanup(func() { _ = h.driver.Close() }) // it fails while calls hang
+	return h
+}
 
+func TestPollingCostFollowsChange(t *testing.T) {
+	h := newPolledHost(t, "")
 	h.defineHalted("one", 1)
 	h.defineHalted("six", 6)
 	h.defineHalted("off", 1)

@@ -3,8 +3,20 @@ package vms
 import (
 	"math"
 
+	"headroom/agent/internal/counters"
 	"headroom/bpf"
 )
+
+var gapReasons = map[counters.Gap]string{
+	counters.QEMUHangs:     "QEMU does not answer: the VM hangs, or its storage",
+	counters.QEMUIsBusy:    "QEMU is busy with another command",
+	counters.OthersHang:    "not read while so many calls to other VMs hang, to keep libvirtd responsive",
+	counters.PlatformFails: "the platform has delivered no current counters for the VM",
+	counters.Postponed:     "not read yet, because other VMs answer slowly",
+}
+
+// SetCounterGaps tells the Monitor why VMs lack the counters of their memory and disks, by UUID.
+func (m *Monitor) SetCounterGaps(gaps map[string]counters.Gap) { m.counterGaps = gaps }
 
 // absentSignals lists the signals of a VM that are not available now, each with the
 // reason, so that nobody takes an absent value for zero.
@@ -41,10 +53,18 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	if isManaged {
 		add("dirty-rate", "only the VM's manager can ask QEMU")
 	}
-	if v.GuestMemory == nil {
+	gap := m.counterGaps[v.Domain.ID]
+	if gap != counters.NoGap {
+		add("memory", gapReasons[gap])
+		add("disk-requests", gapReasons[gap])
+	} else if v.GuestMemory == nil {
 		add("memory", "the guest reports nothing: it needs a virtio balloon, its driver, and a statistics period (libvirt.set_balloon_period)")
 	}
-	if math.IsNaN(v.DirtyRate) && !isManaged {
+	switch {
+	case isManaged || !math.IsNaN(v.DirtyRate):
+	case gap == counters.QEMUHangs:
+		add("dirty-rate", gapReasons[gap])
+	default:
 		add("dirty-rate", "not measured yet: one VM at a time, each at most every 5 minutes, and not during a migration")
 	}
 	if m.features == nil {

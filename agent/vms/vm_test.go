@@ -3,11 +3,13 @@ package vms
 import (
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"headroom/agent/config"
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/resource"
 	"headroom/agent/platform"
 	"headroom/bpf"
@@ -77,6 +79,21 @@ func TestAbsentSignalsSayWhatToDo(t *testing.T) {
 	for _, want := range []string{"kvm-exits: not supported", "wait-tail: off: set sampling.wait_tail"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%q is not in\n%s", want, all)
+		}
+	}
+}
+
+func TestMissingCountersNameTheirCause(t *testing.T) {
+	m := new(Monitor)
+	v := &trackedVM{VM: VM{Domain: platform.Domain{ID: "db"}, DirtyRate: math.NaN()}}
+	for gap := counters.QEMUHangs; gap <= counters.Postponed; gap++ {
+		m.SetCounterGaps(map[string]counters.Gap{"db": gap})
+		absent := m.absentSignals(v)
+
+		reason := gapReasons[gap]
+		isNamed := reason != "" && slices.Contains(absent, "memory: "+reason) && slices.Contains(absent, "disk-requests: "+reason)
+		if !isNamed || strings.Contains(strings.Join(absent, "\n"), "balloon") {
+			t.Errorf("with the cause %d: %q", gap, absent)
 		}
 	}
 }

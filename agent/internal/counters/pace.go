@@ -67,6 +67,7 @@ type reading struct {
 	memory    platform.MemoryStats
 	hasMemory bool
 	disks     []platform.DiskStats
+	gap       Gap
 }
 
 type guest struct {
@@ -87,7 +88,7 @@ func (g *guest) noteDomain(dom *platform.Domain, now time.Time) {
 	next := shape{pid: dom.PID, state: dom.State, memoryMiB: dom.MemoryMiB, disks: len(dom.Disks)}
 	if next != g.shape {
 		g.shape = next
-		g.last = reading{}
+		g.last = reading{gap: Postponed}
 		g.lacksDisks = false
 		g.changedAt = now
 	}
@@ -133,7 +134,7 @@ func (g *guest) noteReading(next reading) {
 	g.last = next
 	g.readAtMiB = g.residentMiB
 	g.lacksDisks = len(next.disks) == 0 && (g.lacksDisks || len(last.disks) > 0)
-	if g.lacksDisks || len(next.disks) != len(last.disks) || next.hasMemory != last.hasMemory { // for example, its monitor was busy
+	if next.gap != NoGap || g.lacksDisks || len(next.disks) != len(last.disks) || next.hasMemory != last.hasMemory {
 		g.changedAt = next.at
 		return
 	}

@@ -6,15 +6,16 @@ package counters
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"headroom/agent/platform"
 )
 
-// Source reads the counters of some VMs, by UUID. It leaves out those that it cannot read now.
+// Source reads the counters of some VMs, in the order of their UUIDs in ids.
 type Source interface {
-	ReadCounters(ctx context.Context, ids []string) (map[string]platform.MemoryStats, map[string][]platform.DiskStats)
+	ReadGuests(ctx context.Context, ids []string) Readings
 }
 
 // Poller has the last counters of each VM. The zero value is ready for use. One goroutine calls Poll, and any may call Observe.
@@ -34,37 +35,40 @@ func (p *Poller) Observe(id string, activity Activity) {
 }
 
 // Poll reads the counters that are due, and returns the latest ones of all VMs. Each has the time of its reading.
-func (p *Poller) Poll(ctx context.Context, source Source, domains []platform.Domain) (map[string]platform.MemoryStats, map[string][]platform.DiskStats) {
+func (p *Poller) Poll(ctx context.Context, source Source, domains []platform.Domain) Readings {
 	now := time.Now()
 	due := p.listDue(domains, now)
 
-	var memory map[string]platform.MemoryStats
-	var disks map[string][]platform.DiskStats
+	var fresh Readings
 	if len(due) > 0 {
-		memory, disks = source.ReadCounters(ctx, due)
+		fresh = source.ReadGuests(ctx, due)
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, id := range due {
-		stats, hasMemory := memory[id]
-		p.guests[id].noteReading(reading{at: now, memory: stats, hasMemory: hasMemory, disks: disks[id]})
+		if fresh.Gaps[id] != Postponed {
+			stats, hasMemory := fresh.Memory[id]
+			p.guests[id].noteReading(reading{at: now, memory: stats, hasMemory: hasMemory, disks: fresh.Disks[id], gap: fresh.Gaps[id]})
+		}
 	}
 
-	memory = make(map[string]platform.MemoryStats, len(p.guests))
-	disks = make(map[string][]platform.DiskStats, len(p.guests))
+	latest := NewReadings()
 	for id, g := range p.guests {
 		if g.last.hasMemory {
-			memory[id] = g.last.memory
+			latest.Memory[id] = g.last.memory
 		}
 		if len(g.last.disks) > 0 {
-			disks[id] = g.last.disks
+			latest.Disks[id] = g.last.disks
+		}
+		if g.last.gap != NoGap {
+			latest.Gaps[id] = g.last.gap
 		}
 	}
-	return memory, disks
+	return latest
 }
 
-// listDue also forgets the VMs that no longer run.
+// listDue begins with the oldest reading, so that slow VMs starve no other. It also forgets the VMs that no longer run.
 func (p *Poller) listDue(domains []platform.Domain, now time.Time) (due []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,5 +91,7 @@ func (p *Poller) listDue(domains []platform.Domain, now time.Time) (due []string
 		}
 	}
 	p.guests = guests
+
+	slices.SortStableFunc(due, func(a, b string) int { return guests[a].last.at.Compare(guests[b].last.at) })
 	return due
 }

@@ -26,6 +26,8 @@ type mockHost struct {
 	domains         []platform.Domain
 	began           time.Time
 	isMonitorBusy   bool
+	hungVM          string
+	readsPerRound   int // 0: no limit
 	reads, mostRead int
 }
 
@@ -39,20 +41,27 @@ func newMockHost(vms int, l load) *mockHost {
 	return h
 }
 
-func (h *mockHost) ReadCounters(_ context.Context, ids []string) (map[string]platform.MemoryStats, map[string][]platform.DiskStats) {
+func (h *mockHost) ReadGuests(_ context.Context, ids []string) Readings {
 	h.reads += len(ids)
 	h.mostRead = max(h.mostRead, len(ids))
 	if h.isMonitorBusy {
-		return nil, nil
+		return Readings{}
 	}
 
 	age := time.Since(h.began)
 	stats := platform.DiskStats{At: time.Now(), Requests: uint64(h.iops * age.Seconds()), Time: time.Duration(h.queue * float64(age))}
-	disks := map[string][]platform.DiskStats{}
-	for _, id := range ids {
-		disks[id] = slices.Repeat([]platform.DiskStats{stats}, 1+h.extraDisks)
+	out := NewReadings()
+	for i, id := range ids {
+		switch {
+		case h.readsPerRound > 0 && i >= h.readsPerRound:
+			out.Gaps[id] = Postponed
+		case id == h.hungVM:
+			out.Gaps[id] = QEMUHangs
+		default:
+			out.Disks[id] = slices.Repeat([]platform.DiskStats{stats}, 1+h.extraDisks)
+		}
 	}
-	return nil, disks
+	return out
 }
 
 // runFor counts the readings anew, and returns the counters of the last inventory.
@@ -63,7 +72,7 @@ func (h *mockHost) runFor(length, step time.Duration) (disks map[string][]platfo
 		for i := range h.domains {
 			h.poller.Observe(h.domains[i].ID, h.Activity)
 		}
-		_, disks = h.poller.Poll(context.Background(), h, h.domains)
+		disks = h.poller.Poll(context.Background(), h, h.domains).Disks
 	}
 	return disks
 }
@@ -138,6 +147,24 @@ func TestFailedReadingIsNotReplacedByAnOldOne(t *testing.T) {
 
 		if len(during) != 0 || len(after) != 1 {
 			t.Errorf("the counters are %v while the monitor is busy, and then %v", during, after)
+		}
+	})
+}
+
+func TestSlowRoundsStarveNoVM(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newMockHost(6, load{iops: 100})
+		h.hungVM, h.readsPerRound = "vm0", 2
+		h.runFor(time.Minute, 5*time.Second)
+
+		got := h.poller.Poll(t.Context(), h, h.domains)
+		if len(got.Gaps) != 1 || got.Gaps["vm0"] != QEMUHangs || len(got.Disks) != 5 {
+			t.Fatalf("the gaps are %v, and %d VMs have counters", got.Gaps, len(got.Disks))
+		}
+		for id, disks := range got.Disks {
+			if age := time.Since(disks[0].At); age > 15*time.Second {
+				t.Errorf("the counters of %s are %v old", id, age)
+			}
 		}
 	})
 }

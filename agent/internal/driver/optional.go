@@ -59,6 +59,12 @@ type SelectiveMeter interface {
 	CounterSource() counters.Source
 }
 
+// CounterGapFinder is a Driver that can tell why Memory and DiskStats leave VMs out.
+type CounterGapFinder interface {
+	// FindCounterGaps does not wait.
+	FindCounterGaps(domains []platform.Domain) map[string]counters.Gap
+}
+
 // ProtectionReporter is a Driver whose platform backs guests up or replicates them.
 type ProtectionReporter interface {
 	// ListProtectionGaps returns what the guests of this host lack. It does not wait.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/support/blockdev"
 	"headroom/agent/platform"
@@ -93,6 +94,9 @@ func (m *Manager) fetchCounters(ctx context.Context) (managed.Counters, error) {
 			continue
 		}
 		seen[id] = true
+		if figures.sums == nil {
+			out.Gaps[id] = counters.PlatformFails
+		}
 		if figures.sums["memory_Cached_bytes"] > 0 { // otherwise Incus has derived the figures from QEMU's resident memory
 			out.Memory[id] = figures.describeMemory()
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"headroom/agent/internal/counters"
+	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
 )
 
@@ -11,19 +13,14 @@ import (
 const MaxCounterAge = 2 * time.Minute
 
 // Counters are the figures of a host's VMs, by Domain.ID.
-type Counters struct {
-	Memory map[string]platform.MemoryStats
-	Disks  map[string][]platform.DiskStats
-}
+type Counters = counters.Readings
 
 // NewCounters returns empty Counters.
-func NewCounters() Counters {
-	return Counters{Memory: map[string]platform.MemoryStats{}, Disks: map[string][]platform.DiskStats{}}
-}
+func NewCounters() Counters { return counters.NewReadings() }
 
 // Meter is a Manager that reads its VMs' counters in the background.
 type Meter interface {
-	// Counters returns the last valid ones, without waiting. Callers must not change them.
+	// Counters returns the last valid ones or the zero value, without waiting. Callers must not change them.
 	Counters() Counters
 }
 
@@ -35,6 +32,25 @@ func (d *Driver) Memory(context.Context) (map[string]platform.MemoryStats, error
 // DiskStats implements platform.DiskMeter.
 func (d *Driver) DiskStats(context.Context) (map[string][]platform.DiskStats, error) {
 	return d.readCounters().Disks, nil
+}
+
+var _ driver.CounterGapFinder = (*Driver)(nil)
+
+// FindCounterGaps blames the manager for all VMs while it has delivered no valid counters.
+func (d *Driver) FindCounterGaps(domains []platform.Domain) map[string]counters.Gap {
+	meter, ok := d.manager.(Meter)
+	if !ok {
+		return nil
+	}
+	if gaps := meter.Counters().Gaps; gaps != nil {
+		return gaps
+	}
+
+	gaps := make(map[string]counters.Gap, len(domains))
+	for i := range domains {
+		gaps[domains[i].ID] = counters.PlatformFails
+	}
+	return gaps
 }
 
 func (d *Driver) readCounters() Counters {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/support/blockdev"
 	"headroom/agent/platform"
@@ -33,8 +34,14 @@ var sharedTypes = []string{"nfs", "cifs", "cephfs", "rbd", "glusterfs", "iscsi",
 type monitorStatus struct {
 	PID     number               `json:"pid"`
 	State   string               `json:"qmpstatus"`
+	Version string               `json:"running-qemu"`
 	Balloon balloonInfo          `json:"ballooninfo"`
 	Drives  map[string]blockStat `json:"blockstat"` // by the key in the configuration
+}
+
+// hasAnswered cannot use State: Proxmox VE says "running" for a QEMU that does not answer.
+func (s *monitorStatus) hasAnswered() bool {
+	return s.Version != "" || len(s.Drives) > 0 || s.Balloon.Actual > 0
 }
 
 // balloonInfo is in bytes. Without a driver in the guest, it has only Actual.
@@ -84,7 +91,14 @@ func (m *Manager) fetchReadings(ctx context.Context) (readings, error) {
 	storages, _ := m.readStorageConfig(ctx, layoutAge) // without it, the disks' locations are unknown
 	for i := range list.running {
 		g := &list.running[i]
-		status := out.byPID[g.PID]
+		status, isListed := out.byPID[g.PID]
+		switch {
+		case !isListed:
+			out.counters.Gaps[g.id] = counters.PlatformFails
+		case !status.hasAnswered():
+			out.counters.Gaps[g.id] = counters.QEMUHangs
+		}
+
 		if memory, ok := status.Balloon.convert(); ok {
 			out.counters.Memory[g.id] = memory
 		}

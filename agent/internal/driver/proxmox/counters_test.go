@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
@@ -69,6 +70,22 @@ func TestCountersAreReadAndExpire(t *testing.T) {
 			t.Errorf("with a stale report of the guest: %+v", got)
 		}
 	})
+}
+
+func TestQEMUThatDoesNotAnswerIsTheCauseOfItsGap(t *testing.T) {
+	for status, want := range map[string]counters.Gap{
+		fullStatus: counters.NoGap,
+		`{"vmid":100,"pid":7,"qmpstatus":"running","running-qemu":"10.0.13"}`: counters.NoGap,
+		`{"vmid":100,"pid":7,"qmpstatus":"running"}`:                          counters.QEMUHangs,
+	} {
+		m := newNode(t, answers{"qemu": "[" + status + "]"})
+		id := readFirst(t, m).ID
+
+		got, err := m.fetchReadings(t.Context())
+		if err != nil || got.counters.Gaps[id] != want {
+			t.Errorf("%s: the gaps are %v, %v", status, got.counters.Gaps, err)
+		}
+	}
 }
 
 func FuzzCounters(f *testing.F) {
