@@ -56,6 +56,8 @@ type Claim struct {
 	Place  string `json:"place,omitempty"`
 	Detail string `json:"detail,omitempty"`
 	Saved  bool   `json:"saved,omitempty"`
+	// Element is the part of the VM's definition to which the acceptance of a finding is bound.
+	Element string `json:"element,omitempty"`
 }
 
 // File is a file of a host.

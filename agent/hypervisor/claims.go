@@ -85,7 +85,7 @@ func (d *Libvirt) addHostClaims(ctx context.Context, dom *Domain) {
 func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []string) {
 	_, throughTunnel := findClaim(h, claimTunnel)
 	for _, c := range h.Claims {
-		if len(c.Value)+len(c.Place)+len(c.Detail) > maxClaimText {
+		if len(c.Value)+len(c.Place)+len(c.Detail)+len(c.Element) > maxClaimText {
 			return []string{malformedHardware}
 		}
 		var err error

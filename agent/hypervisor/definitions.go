@@ -88,7 +88,7 @@ func (all *definitions) applyTo(dom *Domain) {
 
 func (all *definitions) addFindings(found *definition.Findings, throughTunnel bool) {
 	for _, doubt := range found.Doubts {
-		if (throughTunnel || !doubt.IsAboutTrust) && !hasClaim(all.claims, doubt.Finding) {
+		if (throughTunnel || !doubt.IsAboutTrust) && !slices.Contains(all.claims, doubt.Finding) {
 			all.claims = append(all.claims, doubt.Finding)
 		}
 	}
@@ -103,7 +103,10 @@ func (all *definitions) addClaims(list []definition.Claim, isSaved bool) {
 	for _, found := range list {
 		c := newClaim(found)
 		c.Saved = isSaved
-		if found.Kind != definition.Disk && !hasClaim(all.claims, c) { // disks are proven by their identity
+		isRepeated := slices.ContainsFunc(all.claims, func(known Claim) bool {
+			return found.Repeats(definition.Claim{Kind: kindOf(known), Value: known.Value, Place: known.Place})
+		})
+		if found.Kind != definition.Disk && !isRepeated { // disks are proven by their identity
 			all.claims = append(all.claims, c)
 		}
 	}

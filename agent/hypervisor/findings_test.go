@@ -132,3 +132,53 @@ func TestDistributionsWrapperIsAnEmulator(t *testing.T) {
 		}
 	}
 }
+
+func TestAcceptanceCoversOnlyItsElement(t *testing.T) {
+	const client = "type='tcp'><source mode='connect' host='192.0.2.1' service='7001'/>"
+	const line = "type='dev'><source path='/dev/ttyS0'/>"
+
+	for name, c := range map[string]struct{ accepted, other vmParts }{
+		"fw_cfg file as a pipe": {
+			vmParts{top: "<sysinfo type='fwcfg'><entry name='opt/a' file='/etc/a'/></sysinfo>"},
+			vmParts{devices: "<serial type='pipe'><source path='/etc/a'/></serial>"},
+		},
+		"serial client as a USB redirection": {
+			vmParts{devices: "<serial " + client + "</serial>"},
+			vmParts{devices: "<redirdev bus='usb' " + client + "</redirdev>"},
+		},
+		"serial line as a parallel port": {
+			vmParts{devices: "<serial " + line + "</serial>"},
+			vmParts{devices: "<parallel " + line + "</parallel>"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lease := acceptFindings(t, c.accepted.String())
+			both := vmParts{top: c.accepted.top, devices: c.accepted.devices + c.other.devices}
+
+			if err := lease.CheckStored(c.accepted.String()); err != nil {
+				t.Errorf("the accepted element is refused: %v", err)
+			}
+			if lease.CheckStored(c.other.String()) == nil {
+				t.Error("another element passes instead of it")
+			}
+			if lease.CheckStored(both.String()) == nil {
+				t.Error("another element passes beside it")
+			}
+		})
+	}
+}
+
+// libvirt repeats the first serial port as a console.
+func TestRepeatedPortIsOneFinding(t *testing.T) {
+	for _, port := range []string{
+		"type='tcp'><source mode='connect' host='192.0.2.1' service='7001'/>",
+		"type='file'><source path='/var/log/web.txt'/>",
+		"type='dev'><source path='/dev/ttyS0'/>",
+	} {
+		definition := vmParts{devices: "<serial " + port + "</serial><console " + port + "</console>"}.String()
+
+		if err := acceptFindings(t, definition).CheckStored(definition); err != nil {
+			t.Errorf("%s: %v", port, err)
+		}
+	}
+}

@@ -21,26 +21,46 @@ import (
 // checkPermitted returns an error if a claim is for a file that a VM of another host may not use,
 // whether it exists or not.
 func checkPermitted(c Claim, sharedPaths []string, check platform.FindingCheck) error {
-	isPlain := path.IsAbs(c.Value) && path.Clean(c.Value) == c.Value
+	finding, isPermitted := JudgeFileClaim(c, sharedPaths, safety.DepthExact)
+	if isPermitted {
+		return nil
+	}
+	return requireAccepted(finding, check)
+}
 
-	var description string
-	switch kind := kindOf(c); kind {
-	case definition.Emulator:
-		if isPlain && isEmulator(c.Value) {
-			return nil
-		}
-		description = fmt.Sprintf("its emulator %q is not a QEMU that root has installed there", c.Value)
-	case definition.Firmware, definition.Input, definition.Output:
-		isPackaged := kind == definition.Firmware && storage.IsWithin(c.Value, "/usr/share")
-		if isPlain && (isPackaged || storage.IsWithin(c.Value, sharedPaths...) || isOwnSocket(c, sharedPaths)) {
-			return nil
-		}
-		description = fmt.Sprintf("it uses the file %q (%s), which is outside libvirt.shared_paths", c.Value, kind)
-	default:
+// SelectFileClaims returns those claims of a VM that a destination passes to JudgeFileClaim.
+func SelectFileClaims(claims []Claim) (files []Claim) {
+	if !hasClaim(claims, Claim{Kind: string(claimTunnel)}) {
 		return nil
 	}
 
-	return requireAccepted(safety.NewFinding(safety.HostFile, description, ""), check)
+	for _, c := range claims {
+		if kindOf(c).IsHostFile() || kindOf(c) == definition.Emulator {
+			files = append(files, c)
+		}
+	}
+	return files
+}
+
+// JudgeFileClaim returns the finding that a claim of a file stands for, and whether this host permits the file to any
+// VM. A survey takes an emulator for permitted, because a look at it could wait for dead storage.
+func JudgeFileClaim(c Claim, sharedPaths []string, depth safety.Depth) (finding Claim, isPermitted bool) {
+	isPlain := path.IsAbs(c.Value) && path.Clean(c.Value) == c.Value
+
+	switch kind := kindOf(c); {
+	case kind == definition.Emulator:
+		description := fmt.Sprintf("its emulator %q is not a QEMU that root has installed there", c.Value)
+		return safety.NewFinding(safety.HostFile, description, ""), isPlain && (depth == safety.DepthSurvey || isEmulator(c.Value))
+
+	case kind.IsHostFile():
+		description := fmt.Sprintf("it uses the file %q (%s), which is outside libvirt.shared_paths", c.Value, kind)
+		finding = safety.NewFinding(safety.HostFile, description, "")
+		finding.Element = definition.FindElement(c.Place)
+
+		isPackaged := kind == definition.Firmware && storage.IsWithin(c.Value, "/usr/share")
+		return finding, isPlain && (isPackaged || storage.IsWithin(c.Value, sharedPaths...) || isOwnSocket(c, sharedPaths))
+	}
+	return Claim{}, true
 }
 
 func requireAccepted(finding Claim, check platform.FindingCheck) error {

@@ -42,6 +42,9 @@ type Claim struct {
 	Detail string
 	// Saved means that only the VM's next start needs it. It must be permitted, and need not be there.
 	Saved bool
+	// Element binds the acceptance of a finding to one part of the definition, if Value and Detail do not. Release
+	// 0.8.0 ignores it.
+	Element string
 }
 
 // Kinds of claims that have a meaning outside of the driver.

@@ -45,6 +45,15 @@ func ClaimFinding(dom *platform.Domain, kind finding.Kind, description, content 
 	addClaim(dom, NewFinding(kind, description, content))
 }
 
+// FileJudge is a driver on whose platform it depends on the destination whether a guest's file is a finding.
+type FileJudge interface {
+	// SelectFileClaims returns those claims of a guest that a destination judges.
+	SelectFileClaims(claims []platform.Claim) []platform.Claim
+	// JudgeFileClaim returns the finding that a claim stands for, and whether this host needs no acceptance of it.
+	// With DepthSurvey it does not wait for storage, and may permit too much.
+	JudgeFileClaim(claim platform.Claim, depth Depth) (finding platform.Claim, isPermitted bool)
+}
+
 // TooOldForFindings refuses a guest for which NeedsCurrentChecks is true.
 const TooOldForFindings = "its agent is too old to check this guest's settings: upgrade headroom there"
 

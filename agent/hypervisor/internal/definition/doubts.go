@@ -30,6 +30,13 @@ func (w *inspection) needTrust(kind finding.Kind, description, content string) {
 	w.appendDoubt(Doubt{Finding: safety.NewFinding(kind, description, content), IsAboutTrust: true})
 }
 
+// needTrustIn is needTrust for a finding whose description and content would be the same in another element.
+func (w *inspection) needTrustIn(n *node, kind finding.Kind, description, content string) {
+	doubt := Doubt{Finding: safety.NewFinding(kind, description, content), IsAboutTrust: true}
+	doubt.Finding.Element = n.element()
+	w.appendDoubt(doubt)
+}
+
 func (w *inspection) appendDoubt(doubt Doubt) {
 	switch {
 	case slices.Contains(w.Doubts, doubt):

@@ -157,11 +157,16 @@ func (w *inspection) block(why string) {
 func (w *inspection) blockLive(why string) { w.LiveBlocker = cmp.Or(w.LiveBlocker, why) }
 
 func (w *inspection) claim(kind Kind, value string, n *node) {
+	claim := Claim{Kind: kind, Value: value, Place: n.place()}
+	if kind.IsHostFile() && len(claim.Place) == maxPlace { // a destination derives the element from it
+		claim.Place = n.element()
+	}
+
 	switch {
-	case slices.ContainsFunc(w.Claims, func(c Claim) bool { return c.Kind == kind && c.Value == value }):
+	case slices.ContainsFunc(w.Claims, claim.Repeats):
 	case len(w.Claims) == MaxClaims:
 		w.block(fmt.Sprintf("it names more than %d things of its host", MaxClaims))
 	default:
-		w.Claims = append(w.Claims, Claim{kind, value, n.place()})
+		w.Claims = append(w.Claims, claim)
 	}
 }

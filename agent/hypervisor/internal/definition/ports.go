@@ -51,7 +51,7 @@ func checkNetworkPort(w *inspection, port *node) {
 		content.WriteString(source.canonicalText())
 	}
 	description := fmt.Sprintf("it opens a network connection or port of its host (%s %.80s)", protocol, address)
-	w.needTrust(safety.Privilege, description, content.String())
+	w.needTrustIn(port, safety.Privilege, description, content.String())
 }
 
 // terminal matches a pseudo terminal. libvirt opens a new one at the destination.
@@ -75,7 +75,7 @@ func portPath(w *inspection, source *node, file string) {
 	case kind == "pty":
 		terminalPath(w, port, file)
 	case kind == "dev":
-		w.needTrust(safety.HostDevice, fmt.Sprintf("it has a port on %.100q, a device of its host", file), file)
+		w.needTrustIn(port, safety.HostDevice, fmt.Sprintf("it has a port on %.100q, a device of its host", file), file)
 	case kind == "file":
 		logPath(w, source, file)
 	case port.name == "channel" && channel != nil && channel[1] == w.vmName[:min(len(w.vmName), shortName)]:

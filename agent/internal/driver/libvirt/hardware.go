@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 
+	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/internal/support/shell"
+	"headroom/agent/platform"
 	"headroom/planner"
 )
 
@@ -28,4 +31,16 @@ func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []strin
 		}
 	}
 	return problems
+}
+
+var _ safety.FileJudge = (*Driver)(nil)
+
+// SelectFileClaims implements safety.FileJudge.
+func (d *Driver) SelectFileClaims(claims []platform.Claim) []platform.Claim {
+	return hypervisor.SelectFileClaims(claims)
+}
+
+// JudgeFileClaim implements safety.FileJudge.
+func (d *Driver) JudgeFileClaim(claim platform.Claim, depth safety.Depth) (finding platform.Claim, isPermitted bool) {
+	return hypervisor.JudgeFileClaim(claim, d.agent.Config().Libvirt.SharedPaths, depth)
 }
