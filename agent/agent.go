@@ -30,6 +30,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/guestfindings"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/health/notify"
 	"headroom/agent/internal/maintenance/drain"
@@ -129,6 +130,7 @@ type Agent struct {
 	power          *power.Service
 	shutdown       *shutdown.Judge
 	accepted       *accepted.Findings
+	findings       *guestfindings.Service
 	gate           *admission.Gate
 	allocation     *allocation.Ledger
 	health         *health.Monitor
@@ -435,7 +437,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, FindMemoryNeed: a.findMemoryNeed,
 		DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
 		BootID: a.readBootID(), Shutdown: a.shutdown, TestNotifications: a.notifier.TestAllHosts,
-		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, Accepted: a.accepted, ListStorage: a.describeStorage,
+		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, Accepted: a.accepted, Findings: a.findings, ListStorage: a.describeStorage,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.historyQueries,
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged,
 		Rooms: &capacityapi.Service{Hosts: a.hosts, Keeper: a.reservations, Failover: a.failover, Placer: a.placer, Drainer: a.drainer, Returner: a.returner},

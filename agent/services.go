@@ -67,12 +67,13 @@ func (a *Agent) openServices() (err error) {
 	if err != nil {
 		return err
 	}
+	a.findings = a.newFindingService()
 	evacuator, _ := a.driver.(driver.Evacuator)
 	a.drainer, err = drain.Open(drain.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Round: round, View: viewReader{a}, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
 		Notifier: notifier{a}, Logger: a.log, ListOffline: a.listOfflineGuests, Evacuator: evacuator, RequestRound: a.requestRound,
-		ListPeaks: a.failover.ListPeaks,
+		ListPeaks: a.failover.ListPeaks, ExplainNoReturn: a.findings.ExplainNoReturn,
 	})
 	own.Reservations = a.reservations
 	own.Drainer = a.drainer
@@ -85,6 +86,7 @@ func (a *Agent) runServices(ctx context.Context) error {
 	a.surveyor.Serve()
 	a.reservations.Serve()
 	a.returner.Serve()
+	a.findings.Serve()
 	var wg sync.WaitGroup
 	wg.Go(func() { a.failover.Run(ctx) })
 	wg.Go(func() { a.drainer.Run(ctx) })

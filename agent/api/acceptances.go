@@ -10,6 +10,9 @@ import (
 type Acceptance struct {
 	Host  string `json:"host"`
 	Guest string `json:"guest"` // its name when the finding was accepted
+	// GuestID is the UUID to which the acceptance is bound. It is absent if release 0.8.0 has stored the acceptance, or if
+	// no host reported the guest. In the second case the guest must have the name in Guest.
+	GuestID string `json:"guest_id,omitempty"`
 	// Finding is an ID that covers the guest's identity and the finding's content. A change of either gives another ID.
 	Finding string `json:"finding"`
 	// Description is absent if the host has not checked the guest yet.
@@ -30,9 +33,15 @@ type acceptanceSource interface {
 	Acceptances() []Acceptance
 	AcceptFinding(AcceptRequest) (Acceptance, error)
 	RemoveAcceptance(AcceptRequest) (Acceptance, error)
+	ListFindings(context.Context) (ClusterFindings, error)
 }
 
 var acceptanceRoutes = []route{{
+	pattern: "GET /findings", access: forReaders,
+	id: "findings", summary: "The findings of all guests of the cluster, with their state on each host",
+	failures: []int{409},
+	handler:  answerCall(acceptanceSource.ListFindings),
+}, {
 	pattern: "GET /acceptances", access: forReaders,
 	id: "acceptances", summary: "The findings of guests that are accepted on this host",
 	handler: answerItems(acceptanceSource.Acceptances),

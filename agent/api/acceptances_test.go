@@ -1,9 +1,17 @@
 package api
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 var testAcceptance = Acceptance{Host: "hv1", Guest: "web", Finding: "device:abc", At: time.Unix(1_800_000_000, 0).UTC()}
 
 func (*fakeSource) Acceptances() []Acceptance                          { return []Acceptance{testAcceptance} }
 func (*fakeSource) AcceptFinding(AcceptRequest) (Acceptance, error)    { return testAcceptance, nil }
 func (*fakeSource) RemoveAcceptance(AcceptRequest) (Acceptance, error) { return testAcceptance, nil }
+
+func (*fakeSource) ListFindings(context.Context) (ClusterFindings, error) {
+	state := HostFinding{Host: "hv1", State: FindingLapsed, Lapse: LapseChanged, Acceptance: &testAcceptance}
+	return ClusterFindings{Findings: []GuestFinding{{Guest: "web", Finding: "device:abc", Hosts: []HostFinding{state}}}, Silent: []SilentHost{}}, nil
+}

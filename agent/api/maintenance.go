@@ -82,6 +82,8 @@ type DrainMove struct {
 	Note   string `json:"note,omitempty"` // side effects of the migration
 	// BackupLoss says that no job would back the guest up at its destination. Note includes it.
 	BackupLoss string `json:"backup_loss,omitempty"`
+	// NoReturn names the findings for which this host would not take the guest back. Note includes it.
+	NoReturn string `json:"no_return,omitempty"`
 }
 
 // DrainWindow is what to expect on the hosts that get the VMs.

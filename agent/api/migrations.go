@@ -114,6 +114,8 @@ type Destinations struct {
 	Method    string        `json:"method,omitempty"` // offline or restart; absent for a live migration
 	// Held says why only an operator or a drain migrates the VM for now.
 	Held string `json:"held,omitempty"`
+	// NoReturn names the findings for which this host would not take the VM back, each with the command that accepts it.
+	NoReturn string `json:"no_return,omitempty"`
 	// LastFailure is the VM's latest migration, if that has failed. Its cause may be one that no check can see.
 	LastFailure *Migration `json:"last_failure,omitempty"`
 }

@@ -635,6 +635,20 @@ paths:
           description: OK
       summary: Tell the other hosts that this one leaves the cluster permanently
       x-access: local-admins
+  /v1/findings:
+    get:
+      operationId: findings
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ClusterFindings'
+          description: OK
+        "409":
+          $ref: '#/components/responses/Error'
+      summary: The findings of all guests of the cluster, with their state on each host
+      x-access: readers
   /v1/health:
     get:
       operationId: getHealth
@@ -1802,6 +1816,9 @@ components:
         guest:
           description: its name when the finding was accepted
           type: string
+        guest_id:
+          description: guest_id is the UUID to which the acceptance is bound. It is absent if release 0.8.0 has stored the acceptance, or if no host reported the guest. In the second case the guest must have the name in guest.
+          type: string
         finding:
           description: finding is an ID that covers the guest's identity and the finding's content. A change of either gives another ID.
           type: string
@@ -2160,6 +2177,23 @@ components:
       - asked_by
       - pause
       - hosts
+      type: object
+    ClusterFindings:
+      description: ClusterFindings says which findings the guests of the cluster have, and which hosts accept them.
+      properties:
+        findings:
+          description: findings also has the acceptances that cover no present finding. It is sorted by guest.
+          items:
+            $ref: '#/components/schemas/GuestFinding'
+          type: array
+        silent:
+          description: silent are the hosts whose guests or acceptances may be missing.
+          items:
+            $ref: '#/components/schemas/SilentHost'
+          type: array
+      required:
+      - findings
+      - silent
       type: object
     ClusterHost:
       description: ClusterHost is one host of the cluster. If it did not answer, Problem says why, and Overview is null.
@@ -2637,6 +2671,9 @@ components:
         held:
           description: held says why only an operator or a drain migrates the VM for now.
           type: string
+        no_return:
+          description: no_return names the findings for which this host would not take the VM back, each with the command that accepts it.
+          type: string
         last_failure:
           allOf:
           - $ref: '#/components/schemas/Migration'
@@ -2868,6 +2905,9 @@ components:
           type: string
         backup_loss:
           description: backup_loss says that no job would back the guest up at its destination. note includes it.
+          type: string
+        no_return:
+          description: no_return names the findings for which this host would not take the guest back. note includes it.
           type: string
       required:
       - vm
@@ -3290,6 +3330,31 @@ components:
       required:
       - deleted
       type: object
+    GuestFinding:
+      description: GuestFinding is one finding of one guest.
+      properties:
+        guest:
+          type: string
+        guest_id:
+          description: UUID
+          type: string
+        guest_host:
+          description: guest_host has reported the finding. It is absent if only an acceptance is left.
+          type: string
+        finding:
+          type: string
+        description:
+          type: string
+        hosts:
+          description: hosts has every host of the cluster. If only an acceptance is left, it has those that store it.
+          items:
+            $ref: '#/components/schemas/HostFinding'
+          type: array
+      required:
+      - guest
+      - finding
+      - hosts
+      type: object
     GuestFindings:
       description: GuestFindings has the lists of an Assessment for some guests.
       properties:
@@ -3668,6 +3733,34 @@ components:
       - risk_core_seconds
       - peak_share
       - memory_left_mib
+      type: object
+    HostFinding:
+      description: HostFinding is the state of a finding on one host.
+      properties:
+        host:
+          type: string
+        state:
+          enum:
+          - open
+          - accepted
+          - lapsed
+          - permitted
+          - unknown
+          type: string
+        acceptance:
+          $ref: '#/components/schemas/Acceptance'
+        covers_any_element:
+          description: covers_any_element marks an acceptance with an ID of release 0.8.0. Accepting the finding again binds it to its element.
+          type: boolean
+        lapse:
+          description: lapse says why the acceptance has lapsed.
+          enum:
+          - changed
+          - no_guest
+          type: string
+      required:
+      - host
+      - state
       type: object
     HostRefusal:
       description: HostRefusal is a host that cannot take a new VM.

@@ -1,10 +1,10 @@
 package socket
 
 import (
+	"context"
 	"fmt"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -12,40 +12,44 @@ import (
 var errNoAcceptances = fmt.Errorf("%w: this agent cannot accept findings", api.ErrConflict)
 
 // Acceptances lists the findings that are accepted on this host.
-func (s *Source) Acceptances() []api.Acceptance {
-	if s.opts.Accepted == nil {
-		return nil
-	}
-	return s.opts.Accepted.List()
-}
+func (s *Source) Acceptances() []api.Acceptance { return s.opts.Accepted.List() }
 
 // AcceptFinding lets one guest migrate to this host despite one finding.
 func (s *Source) AcceptFinding(request api.AcceptRequest) (api.Acceptance, error) {
-	if s.opts.Accepted == nil {
+	if s.opts.Accepted == nil || s.opts.Findings == nil {
 		return api.Acceptance{}, errNoAcceptances
 	}
-	return s.opts.Accepted.Accept(request)
+	return s.opts.Findings.Accept(context.Background(), request)
 }
 
 // RemoveAcceptance ends an acceptance. A guest that has already arrived stays.
 func (s *Source) RemoveAcceptance(request api.AcceptRequest) (api.Acceptance, error) {
-	if s.opts.Accepted == nil {
+	if s.opts.Accepted == nil || s.opts.Findings == nil {
 		return api.Acceptance{}, errNoAcceptances
 	}
-	return s.opts.Accepted.Remove(request)
+	return s.opts.Findings.Remove(context.Background(), request)
 }
 
-// findOpenFinding returns why this host would not take one of its own guests back; "" if no finding is in the way.
-func (s *Source) findOpenFinding(dom *platform.Domain) string {
-	for _, claim := range dom.Hardware.Claims {
-		if claim.Kind != safety.KindFinding {
-			continue
-		}
-
-		check := s.opts.Accepted.NewCheck(&planner.Need{VM: planner.VMID(dom.ID), Name: dom.Name})
-		if err := check(claim); err != nil {
-			return err.Error()
-		}
+// ListFindings returns the findings of all guests of the cluster, with their state on each host.
+func (s *Source) ListFindings(ctx context.Context) (api.ClusterFindings, error) {
+	if s.opts.Findings == nil {
+		return api.ClusterFindings{}, errNoAcceptances
 	}
-	return ""
+	return s.opts.Findings.List(ctx)
+}
+
+// findOpenFinding returns a finding for which this host would not take one of its own guests back, or "".
+func (s *Source) findOpenFinding(dom *platform.Domain) string {
+	if s.opts.Findings == nil {
+		return ""
+	}
+	return s.opts.Findings.FindOpenFinding(dom)
+}
+
+// explainNoReturn is findOpenFinding with all findings, for a preview.
+func (s *Source) explainNoReturn(vm *planner.VM) string {
+	if s.opts.Findings == nil {
+		return ""
+	}
+	return s.opts.Findings.ExplainNoReturn(vm)
 }

@@ -23,6 +23,7 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
 	out.Method, out.Held = string(vm.Method), vm.Held
+	out.NoReturn = s.explainNoReturn(&vm)
 	out.LastFailure = findLastFailure(s.opts.Migrations.Latest(), out.VM)
 	var alive []planner.HostID
 	for _, h := range hosts.FilterPeers(s.opts.Cluster.ListHosts(), hosts.Host.IsMember) {

@@ -16,6 +16,7 @@ import (
 	"headroom/agent/internal/capacity/failover"
 	"headroom/agent/internal/capacityapi"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/guestfindings"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
@@ -117,6 +118,9 @@ type Options struct {
 	Accepted   *accepted.Findings   // nil: no finding can be accepted
 	Power      *power.Service       // nil: no host sleeps
 	Shutdown   *shutdown.Judge      // nil: there is no verdict on going offline; it needs RequestInventory
+
+	// Findings compares Accepted with the guests of the cluster; nil: no finding can be accepted or listed.
+	Findings *guestfindings.Service
 
 	// View returns what the agent knows now.
 	View func() View

@@ -19,37 +19,50 @@ type acceptCmd struct {
 	*env
 	request api.AcceptRequest
 	removes bool
+	// isClusterList makes --json print what the table shows. Without it, that prints the acceptances, as released.
+	isClusterList bool
 }
 
 func (c *acceptCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "accept [GUEST FINDING]",
-		Short: "Let a guest migrate despite one finding, or list the accepted findings",
+		Short: "Let a guest migrate despite one finding, or list the cluster's findings",
 		Long: `Some refusals depend on what only you know, such as whether a raw QEMU argument works on
 another host. Such a refusal prints this command with the finding's ID. All other checks
 stay in force, and the acceptance lapses when that part of the guest changes.
 
 Each host decides which guests it receives. With an operator certificate the command applies
 to all hosts, unless --on names one. Without a certificate, run it on each destination, and
-on the guest's own host so that the guest can return.`,
+on the guest's own host so that the guest can return.
+
+Without arguments, list the findings of all guests as open, accepted or lapsed on each host.`,
 		Example: "  headroom accept\n  headroom accept plex device:mfrggzdfmztwq2lknnwg23tp --reason 'equal GPUs'",
 		Args:    cli.RangeArgs(0, 2),
 		RunE:    func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
 	}
 	cmd.Flags().StringVar(&c.request.Reason, "reason", "", "`text` that says why the finding is safe")
 	cmd.Flags().BoolVar(&c.removes, "remove", false, "remove the acceptance")
+	cmd.Flags().BoolVar(&c.isClusterList, "cluster", false, "with --json, print the findings of all guests and hosts instead of the stored acceptances")
 	return cmd
 }
 
 func (c *acceptCmd) run(ctx context.Context, args []string) error {
 	switch {
+	case c.isClusterList && len(args) > 0:
+		return fmt.Errorf("%w: --cluster lists all findings, and takes no guest", cli.ErrUsage)
 	case len(args) == 2 && args[1] != "":
 		c.request.Guest = args[0]
 		c.request.Finding = args[1]
 	case len(args) > 0 || c.removes || c.request.Reason != "":
 		return fmt.Errorf("%w: give a guest and a finding, as `headroom doctor GUEST` prints them", cli.ErrUsage)
+	case !c.json || c.isClusterList:
+		return c.listFindings(ctx)
 	}
+	return c.runOnHosts(ctx)
+}
 
+// runOnHosts changes or lists the stored acceptances.
+func (c *acceptCmd) runOnHosts(ctx context.Context) error {
 	list, err := c.askHosts(ctx)
 	if len(list) == 0 && err != nil {
 		return err
@@ -114,7 +127,7 @@ func (c *acceptCmd) writeAcceptances(w *tabwriter.Writer, list []api.Acceptance)
 		}
 	case c.request.Finding != "":
 		for _, a := range list {
-			cli.WriteRow(w, fmt.Sprintf("Accepted for %s on %s: %s.", a.Guest, a.Host, cmp.Or(a.Description, a.Finding+", not seen there yet")))
+			cli.WriteRow(w, describeAcceptance(a))
 		}
 		if !c.isRoaming() {
 			cli.WriteRow(w, "Repeat this on each other host to which the guest may migrate or return.")
@@ -127,4 +140,9 @@ func (c *acceptCmd) writeAcceptances(w *tabwriter.Writer, list []api.Acceptance)
 			cli.WriteRow(w, a.Guest, a.Host, a.Finding, display.Minute(a.At), display.OrAbsent(a.Reason), display.OrAbsent(a.Description))
 		}
 	}
+}
+
+func describeAcceptance(a api.Acceptance) string {
+	unconfirmed := a.Finding + ". The host has not seen this finding in " + a.Guest + ": check it with `headroom accept`"
+	return fmt.Sprintf("Accepted for %s on %s: %s.", a.Guest, a.Host, cmp.Or(a.Description, unconfirmed))
 }

@@ -224,6 +224,9 @@ func writeRollingPlan(w *tabwriter.Writer, plan *rolling.Plan) {
 			if migration.BackupLoss != "" {
 				cli.WriteRow(w, "Warning: until "+migration.Name+" returns: "+migration.BackupLoss)
 			}
+			if migration.NoReturn != "" {
+				cli.WriteRow(w, "Warning: "+migration.Name+" could not return: "+migration.NoReturn)
+			}
 		}
 	}
 	for _, obstacle := range plan.ListObstacles() {

@@ -82,16 +82,19 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 		for _, warning := range c.listWarnings(&plan) {
 			c.report(h.Name, warning)
 		}
-		c.reportBackupLosses(h, &plan)
+		c.reportGuestWarnings(h, &plan)
 		h.Staying = staying
 		return c.checkWindow(time.Now(), plan.TakesS)
 	})
 }
 
-func (c *Conductor) reportBackupLosses(h *HostRecord, plan *api.DrainPlan) {
+func (c *Conductor) reportGuestWarnings(h *HostRecord, plan *api.DrainPlan) {
 	for _, migration := range plan.Moves {
 		if migration.BackupLoss != "" {
 			c.report(h.Name, "until "+migration.Name+" returns: "+migration.BackupLoss)
+		}
+		if migration.NoReturn != "" {
+			c.report(h.Name, migration.Name+" will not return: "+migration.NoReturn)
 		}
 	}
 }

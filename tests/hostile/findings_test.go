@@ -89,3 +89,27 @@ func TestTunnelChecksTheFindingsOfTheRealDefinition(t *testing.T) {
 		return s.libvirtd.Load() > 0
 	})
 }
+
+// An operator repeats a printed command for a second guest, and changes only the name. The host has not checked the
+// first guest since its agent started.
+func TestAcceptanceCoversOnlyTheNamedGuest(t *testing.T) {
+	guest := newNeedWithFinding(ownID, "first")
+	var remedy api.AcceptRequest
+	t.Run("read the ID on another host", func(t *testing.T) {
+		s := newSite(t)
+		offer, err := s.offer(guest)
+		s.check("probe", err)
+		remedy = s.readRemedy(fmt.Sprint(offer.Refusals))
+	})
+
+	s := newSite(t)
+	remedy.Guest = "db"
+	acceptance, err := s.victim.Client.AcceptFinding(t.Context(), remedy)
+	if err != nil || acceptance.GuestID != dbID {
+		t.Fatalf("accepted %+v, %v", acceptance, err)
+	}
+	s.check("the guest that has the finding", s.getsNoLease(guest))
+
+	guest.Name = "db"
+	s.check("that guest with the accepted name", s.getsNoLease(guest))
+}

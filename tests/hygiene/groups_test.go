@@ -17,6 +17,7 @@ var groupImports = map[string][]string{
 	"recording":     {"resource"},
 	"safety":        {},
 	"rules":         {},
+	"guestfindings": {"safety", "cluster"},
 	"driver":        {"safety", "rules", "cluster", "sharedstorage", "recording", "counters"},
 	"thishost":      {"cluster", "resource"},
 	"health":        {"cluster", "storagespace"},

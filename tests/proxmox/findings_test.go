@@ -95,3 +95,29 @@ func TestAssessmentAdvisesNoAcceptance(t *testing.T) {
 		}
 	})
 }
+
+func TestPreviewNamesAGuestThatCouldNotReturn(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.startVMsWith(object{"args": "-drive file=/mnt/a"})
+
+		all, err := s.clientOf("h2").Findings(s.ctx)
+		if err != nil || len(all.Findings) != 1 || len(all.Silent) > 0 {
+			t.Errorf("findings %+v, %v", all, err)
+			return
+		}
+		request := api.AcceptRequest{Guest: all.Findings[0].Guest, Finding: all.Findings[0].Finding}
+		_, err = s.clientOf("h1").AcceptFinding(s.ctx, request)
+		s.failOn(err)
+
+		migration := s.previewFirstNode().Moves[0]
+		if migration.To != "h1" || !strings.Contains(migration.NoReturn, request.Finding+"` on h0") {
+			t.Errorf("accepted only at the destination: %+v", migration)
+		}
+
+		_, err = s.clientOf("h0").AcceptFinding(s.ctx, request)
+		s.failOn(err)
+		if migration := s.previewFirstNode().Moves[0]; migration.NoReturn != "" {
+			t.Errorf("accepted on both hosts: %+v", migration)
+		}
+	})
+}

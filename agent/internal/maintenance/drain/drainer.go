@@ -48,6 +48,8 @@ type Options struct {
 	RequestRound func()
 	// ListPeaks compares the peaks of the stored history with some hosts; nil: there is no history.
 	ListPeaks func(context.Context, room.Remainder) []api.StoredPeak
+	// ExplainNoReturn says why this host would not take a guest back, or ""; nil: it takes all.
+	ExplainNoReturn func(*planner.VM) string
 }
 
 // Drainer is safe for concurrent use.

@@ -180,6 +180,9 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 			migration.Note = joinNotes(migration.Note, offlineNotes[vm.Method], describeLimits(vm, h, m.To, p), describeRetry(recent, vm.ID))
 			leaving = append(leaving, planner.DrainStep{VM: m.VM, To: m.To})
 		}
+		if m.To != "" {
+			s.warnOfNoReturn(&migration, d.findVM(m.VM))
+		}
 		migration.BackupLoss = m.BackupLoss
 		migration.Note = joinNotes(migration.Note, m.BackupLoss)
 		out.Moves, out.Fits = append(out.Moves, migration), out.Fits && migration.To != ""
@@ -188,6 +191,18 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 	plan.describeHandover(&out, r.Evacuation)
 	out.TakesS = d.check.PredictDuration(leaving).Seconds()
 	return out
+}
+
+// warnOfNoReturn notes that `undrain --return` would leave a guest at its destination.
+func (s *Drainer) warnOfNoReturn(migration *api.DrainMove, vm *planner.VM) {
+	if vm == nil || s.opts.ExplainNoReturn == nil {
+		return
+	}
+
+	migration.NoReturn = s.opts.ExplainNoReturn(vm)
+	if migration.NoReturn != "" {
+		migration.Note = joinNotes(migration.Note, "it could not return: "+migration.NoReturn)
+	}
 }
 
 func (p *madePlan) describeDestinations(out *api.DrainPlan) {

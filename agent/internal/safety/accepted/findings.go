@@ -4,16 +4,10 @@ package accepted
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/base32"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
-	"time"
-	"unicode"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/safety"
@@ -25,42 +19,39 @@ import (
 )
 
 const (
-	maxAccepted = 4096
+	// MaxRecords limits the acceptances of one host.
+	MaxRecords  = 4096
 	maxSeen     = 1024
-	maxReported = 8   // findings of one guest
-	maxText     = 256 // bytes
-	// digestBytes keeps a compromised source from constructing another finding with an accepted ID.
-	digestBytes = 15
+	maxReported = 8 // findings of one guest
 )
-
-var idPattern = regexp.MustCompile(`^[a-z][a-z-]{0,31}:[a-z2-7]{24}$`)
 
 // Findings is safe for concurrent use. A nil *Findings can check guests, and accepts no finding.
 type Findings struct {
 	host   string
-	stored *journalmap.Map[finding.ID, api.Acceptance]
+	stored *journalmap.Map[finding.ID, Record]
+	// changing is held from the check of an operator's request until it is stored.
+	changing sync.Mutex
 
 	mu sync.Mutex
-	// seen describes the findings that this host has checked lately.
-	seen map[finding.ID]sighting
+	// seen has the findings that this host has checked lately.
+	seen map[finding.ID]Finding
 }
-
-type sighting struct{ guest, description string }
 
 // Open reads the acceptances of a host.
 func Open(journal journalmap.Journal, host string) (*Findings, error) {
-	stored, err := journalmap.Open[finding.ID, api.Acceptance](journal, "accepted/")
+	stored, err := journalmap.Open[finding.ID, Record](journal, "accepted/")
 	if err != nil {
 		return nil, fmt.Errorf("read the accepted findings: %w", err)
 	}
-	return &Findings{host: host, stored: stored, seen: map[finding.ID]sighting{}}, nil
+	return &Findings{host: host, stored: stored, seen: map[finding.ID]Finding{}}, nil
 }
 
-// identifyFinding gives the same finding another ID in each guest.
-func identifyFinding(guest planner.VMID, claim platform.Claim) finding.ID {
-	digest := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", guest, claim.Detail, claim.Value))
-	subject := strings.ToLower(base32.StdEncoding.EncodeToString(digest[:digestBytes]))
-	return finding.NewID(finding.Kind(claim.Place), subject)
+// Records returns the stored acceptances, which must not be modified.
+func (f *Findings) Records() Records {
+	if f == nil {
+		return nil
+	}
+	return f.stored.Load()
 }
 
 // CheckNeed returns a refusal for each finding of a guest that is not accepted.
@@ -82,91 +73,75 @@ func (f *Findings) NewCheck(need *planner.Need) platform.FindingCheck {
 }
 
 func (f *Findings) checkFinding(need *planner.Need, claim platform.Claim) error {
-	id := identifyFinding(need.VM, claim)
-	if f == nil || !idPattern.MatchString(string(id)) {
+	found, isValid := Identify(need.VM, need.Name, claim)
+	if f == nil || !isValid {
 		return fmt.Errorf("%.*s", maxText, claim.Detail)
 	}
 
-	seen := sighting{guest: cleanText(need.Name), description: cleanText(claim.Detail)}
-	f.noteSighting(id, seen)
-
-	if _, isAccepted := f.stored.Load()[id]; isAccepted {
+	f.noteSighting(found)
+	if _, isAccepted := f.Records().Find(found); isAccepted {
 		return nil
 	}
-	return fmt.Errorf("%s: if that is safe, run `headroom accept %s %s` on %s", seen.description, shell.Quote(seen.guest), id, f.host)
+
+	description := found.Description
+	if f.hasLapsed(need, found) {
+		description += ", and that has changed since it was accepted"
+	}
+	return fmt.Errorf("%s: if that is safe, run `headroom accept %s %s` on %s", description, shell.Quote(found.Guest), found.ID, f.host)
 }
 
-func (f *Findings) noteSighting(id finding.ID, seen sighting) {
+// hasLapsed reports whether a finding reads like an accepted one that the guest no longer has.
+func (f *Findings) hasLapsed(need *planner.Need, found Finding) bool {
+	for _, record := range f.Records() {
+		if record.Description != found.Description || !record.IsFor(found.GuestID, found.Guest) {
+			continue
+		}
+
+		isCovered := func(claim planner.Claim) bool {
+			other, _ := Identify(need.VM, need.Name, platform.Claim(claim))
+			return record.Covers(other)
+		}
+		if !slices.ContainsFunc(need.Hardware.Claims, isCovered) {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *Findings) noteSighting(found Finding) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	if len(f.seen) >= maxSeen {
 		clear(f.seen)
 	}
-	f.seen[id] = seen
+	f.seen[found.ID] = found
 }
 
-func (f *Findings) findSighting(id finding.ID) sighting {
+func (f *Findings) findSighting(id finding.ID) Finding {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.seen[id]
 }
 
-// cleanText returns one line of at most maxText bytes.
-func cleanText(text string) string {
-	text = strings.ToValidUTF8(text[:min(len(text), maxText)], "")
-	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
-}
-
-// Accept stores an acceptance. The host need not have seen the finding, because the guest may be its own.
-func (f *Findings) Accept(request api.AcceptRequest) (api.Acceptance, error) {
-	id := finding.ID(request.Finding)
-	seen := f.findSighting(id)
-
-	switch {
-	case !idPattern.MatchString(request.Finding):
-		return api.Acceptance{}, fmt.Errorf("%w: %.80q is not the ID of a guest's finding: copy it from `headroom doctor GUEST`", api.ErrInvalid, id)
-	case request.Guest == "" || cleanText(request.Guest) != request.Guest || cleanText(request.Reason) != request.Reason:
-		return api.Acceptance{}, fmt.Errorf("%w: give a guest and a reason of one line and at most %d bytes each", api.ErrInvalid, maxText)
-	case seen.guest != "" && seen.guest != request.Guest:
-		return api.Acceptance{}, newOtherGuestError(id, seen.guest)
-	case len(f.stored.Load()) >= maxAccepted:
-		return api.Acceptance{}, fmt.Errorf("%w: %d findings are accepted: remove some with `headroom accept --remove`", api.ErrConflict, maxAccepted)
-	}
-
-	acceptance := api.Acceptance{
-		Host: f.host, Guest: request.Guest, Finding: request.Finding, Reason: request.Reason,
-		Description: cmp.Or(seen.description, f.stored.Load()[id].Description), At: time.Now().UTC(),
-	}
-	return acceptance, f.stored.Commit(func(all map[finding.ID]api.Acceptance) { all[id] = acceptance })
-}
-
-// Remove ends an acceptance, and returns it.
-func (f *Findings) Remove(request api.AcceptRequest) (api.Acceptance, error) {
-	id := finding.ID(request.Finding)
-	acceptance, exists := f.stored.Load()[id]
-
-	switch {
-	case !exists:
-		return api.Acceptance{}, fmt.Errorf("accepted finding %.80q: %w; `headroom accept` lists them", id, api.ErrNotFound)
-	case acceptance.Guest != request.Guest:
-		return api.Acceptance{}, newOtherGuestError(id, acceptance.Guest)
-	}
-	return acceptance, f.stored.Commit(func(all map[finding.ID]api.Acceptance) { delete(all, id) })
-}
-
-func newOtherGuestError(id finding.ID, guest string) error {
-	return fmt.Errorf("%w: %s is a finding of %s: name that guest", api.ErrInvalid, id, guest)
+func (f *Findings) listSightings() []Finding {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Values(f.seen))
 }
 
 // List returns the acceptances, sorted by guest.
-func (f *Findings) List() []api.Acceptance {
-	list := slices.SortedFunc(maps.Values(f.stored.Load()), func(a, b api.Acceptance) int {
+func (f *Findings) List() (list []api.Acceptance) {
+	for id, record := range f.Records() {
+		seen := f.findSighting(id)
+		if record.Description == "" && record.Covers(seen) {
+			record.Description = seen.Description
+		}
+		list = append(list, record.Acceptance)
+	}
+
+	slices.SortFunc(list, func(a, b api.Acceptance) int {
 		return cmp.Or(cmp.Compare(a.Guest, b.Guest), cmp.Compare(a.Finding, b.Finding))
 	})
-
-	for i, acceptance := range list {
-		list[i].Description = cmp.Or(acceptance.Description, f.findSighting(finding.ID(acceptance.Finding)).description)
-	}
 	return list
 }

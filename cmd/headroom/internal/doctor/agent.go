@@ -58,6 +58,12 @@ func checkVMsMove(ctx context.Context, client *api.Client) []Finding {
 	return warnOfStuckVMs(list)
 }
 
+// checkOpenFindings is checkVMsMove for the VMs that have a finding which this host has not accepted.
+func checkOpenFindings(ctx context.Context, client *api.Client) []Finding {
+	list, _ := client.VMs(ctx) // the check of the agent says why it has none
+	return warnOfStuckVMs(slices.DeleteFunc(list, func(vm api.VM) bool { return vm.Finding == "" }))
+}
+
 func warnOfStuckVMs(list []api.VM) (out []Finding) {
 	const check, maxNamed = "VMs", 10
 	for i := range list {

@@ -17,7 +17,9 @@ func checkPlatform(ctx context.Context, cfg config.Config, o Options) []Finding 
 	if findings := agent.DiagnoseManager(ctx, cfg); len(findings) > 0 {
 		return append(findings, checkVMsMove(ctx, o.Client)...)
 	}
-	return []Finding{checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg, o)}
+
+	findings := []Finding{checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg, o)}
+	return append(findings, checkOpenFindings(ctx, o.Client)...)
 }
 
 // checkLibvirt connects to libvirt as the agent does.

@@ -29,6 +29,9 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	if d.LastFailure != nil {
 		findings = append(findings, newWarning(d.Name, "its last migration, to "+d.LastFailure.To+", failed: "+d.LastFailure.Reason, ""))
 	}
+	if d.NoReturn != "" {
+		findings = append(findings, newWarning(d.Name, "could not return to its host: "+d.NoReturn, ""))
+	}
 	add(d.Name, d.Obstacles)
 	accept, accepts := 0, "could take it now"
 	if len(d.Obstacles) > 0 {

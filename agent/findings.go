@@ -1,0 +1,43 @@
+package agent
+
+import (
+	"context"
+	"errors"
+
+	"headroom/agent/internal/guestfindings"
+	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
+)
+
+func (a *Agent) newFindingService() *guestfindings.Service {
+	files, _ := a.driver.(safety.FileJudge)
+	return guestfindings.New(guestfindings.Options{
+		ID: a.opts.ID, Accepted: a.accepted, Mesh: a.opts.Mesh, Hosts: a.hosts, Files: files,
+		ListRunning: a.listRunningDomains, ListOffline: a.listOfflineDomains,
+	})
+}
+
+// listRunningDomains returns the guests of the last inventory, and an error if that may lack some.
+func (a *Agent) listRunningDomains() (domains []platform.Domain, err error) {
+	v := a.view.Load()
+	for i := range v.VMs {
+		domains = append(domains, v.VMs[i].Domain)
+	}
+
+	if !v.HasVMs {
+		return domains, errors.New("its running guests are not known yet")
+	}
+	for _, other := range v.OtherGuests {
+		if other.Kind == platform.GuestUnseen {
+			return domains, errors.New("the platform hides some guests from its agent")
+		}
+	}
+	return domains, nil
+}
+
+func (a *Agent) listOfflineDomains(ctx context.Context) ([]platform.Domain, error) {
+	if a.offline.Lister == nil {
+		return nil, nil
+	}
+	return a.offline.Lister.ListOffline(ctx, "")
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/text/display"
+)
+
+// listFindings shows the findings of the cluster. An agent of release 0.8.0 knows only its own acceptances.
+func (c *acceptCmd) listFindings(ctx context.Context) error {
+	all, err := c.useClient().Findings(ctx)
+	if errors.Is(err, api.ErrNotFound) && !c.json {
+		cli.WriteRow(c.errOut, "The agent is too old to list open and lapsed findings: upgrade it.")
+		return c.runOnHosts(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := c.printResult(all, func(w *tabwriter.Writer) { writeFindings(w, &all) }); err != nil {
+		return err
+	}
+	if c.isRoaming() {
+		return requireAnswers(all.Silent)
+	}
+	return nil
+}
+
+// requireAnswers fails if a host is down, as every command does that an operator sends to all hosts.
+func requireAnswers(silent []api.SilentHost) error {
+	for _, h := range silent {
+		if h.Reason != "" && h.Reason != api.MissingTooOld && h.Reason != api.MissingRefused {
+			return fmt.Errorf("%w: the list lacks %s", api.ErrNoAgent, h.Host)
+		}
+	}
+	return nil
+}
+
+func writeFindings(w io.Writer, all *api.ClusterFindings) {
+	switch {
+	case len(all.Findings) > 0:
+		cli.WriteRow(w, "GUEST", "FINDING", "STATE", "HOSTS", "DETAILS")
+	case len(all.Silent) > 0:
+		cli.WriteRow(w, "No findings are known, but the list is incomplete.")
+	default:
+		cli.WriteRow(w, "No guest has a finding. No findings are accepted.")
+	}
+
+	hasState := map[api.FindingState]bool{}
+	for _, f := range all.Findings {
+		for i, group := range groupHosts(f.Hosts) {
+			details := group.note
+			if i == 0 {
+				details = joinNotes(describeFinding(&f), group.note)
+			}
+
+			cli.WriteRow(w, f.Guest, f.Finding, string(group.state), strings.Join(group.hosts, ", "), display.OrAbsent(details))
+			hasState[group.state] = true
+		}
+	}
+
+	writeUnreachable(w, all.Silent)
+	if hasState[api.FindingOpen] {
+		cli.WriteRow(w, "A host refuses a guest with an open finding. If it is safe, run `headroom accept GUEST FINDING` there.")
+	}
+	if hasState[api.FindingLapsed] {
+		cli.WriteRow(w, "To delete a lapsed acceptance, run `headroom accept --remove GUEST FINDING` on its hosts.")
+	}
+}
+
+func describeFinding(f *api.GuestFinding) string {
+	if f.GuestHost == "" {
+		return f.Description
+	}
+	return "on " + f.GuestHost + ", " + f.Description
+}
+
+// hostGroup has the hosts on which a finding has the same state, for the same reason.
+type hostGroup struct {
+	state api.FindingState
+	note  string
+	hosts []string
+}
+
+// stateOrder begins with what needs attention.
+var stateOrder = []api.FindingState{api.FindingOpen, api.FindingLapsed, api.FindingAccepted, api.FindingPermitted, api.FindingUnknown}
+
+func groupHosts(states []api.HostFinding) (groups []hostGroup) {
+	for _, h := range states {
+		note := explainFindingState(h)
+
+		i := slices.IndexFunc(groups, func(g hostGroup) bool { return g.state == h.State && g.note == note })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, hostGroup{state: h.State, note: note})
+		}
+		groups[i].hosts = append(groups[i].hosts, h.Host)
+	}
+
+	slices.SortStableFunc(groups, func(a, b hostGroup) int {
+		return cmp.Compare(slices.Index(stateOrder, a.state), slices.Index(stateOrder, b.state))
+	})
+	return groups
+}
+
+func explainFindingState(h api.HostFinding) string {
+	switch {
+	case h.State == api.FindingPermitted:
+		return "needs no acceptance there"
+	case h.Lapse == api.LapseChanged:
+		return "the guest does not have this finding now"
+	case h.Lapse == api.LapseNoGuest:
+		return "no host has that guest"
+	case h.Acceptance == nil:
+		return ""
+	case h.State == api.FindingUnknown:
+		return "it is accepted there, but no host has reported the guest's findings"
+	}
+
+	note := ""
+	if h.Acceptance.Reason != "" {
+		note = "reason: " + h.Acceptance.Reason
+	}
+	if h.CoversAnyElement {
+		note = joinNotes(note, "accepted for any element: accept it again to bind it to this one")
+	}
+	return note
+}
