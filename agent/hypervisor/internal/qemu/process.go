@@ -42,6 +42,13 @@ func (t *Processes) FindProcess(name, id string) int {
 	return 0
 }
 
+// UsesSwap reports whether private memory of a process is in the host's swap. The kernel does not tell that of shared memory.
+func (t *Processes) UsesSwap(pid int) bool {
+	_, rest, _ := strings.Cut(t.readProcFile(pid, "status"), "\nVmSwap:")
+	fields := strings.Fields(rest)
+	return len(fields) > 0 && fields[0] != "0"
+}
+
 // scanProcesses returns the PIDs of all QEMU processes by domain.
 func (t *Processes) scanProcesses() map[string][]int {
 	t.mu.Lock()
