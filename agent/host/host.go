@@ -2,9 +2,11 @@ package host
 
 import (
 	"errors"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
+	"headroom/agent/internal/support/blockdev"
 	"headroom/mesh/bounded"
 )
 
@@ -26,6 +28,7 @@ type Reader struct {
 	dataDir   string
 	machine   func() (CPU, Memory, error)
 	hybrid    atomic.Pointer[hybridCores]
+	locator   blockdev.Locator
 }
 
 // Status is the state of the host.
@@ -51,6 +54,8 @@ type Status struct {
 	BootedAt time.Time `json:"-"`
 	// BlockDevices are sorted by name.
 	BlockDevices []BlockDevice `json:"-"`
+	// SwapReads is nil while no swap is in use, or if it is absent.
+	SwapReads *SwapReads `json:"-"`
 
 	// Absent says why a field is missing or incomplete, by its name in JSON.
 	Absent map[string]string `json:"absent,omitempty"`
@@ -189,6 +194,7 @@ func New(o Options) *Reader {
 	if r.sys == "" {
 		r.sys = "/sys"
 	}
+	r.locator.Root = filepath.Dir(r.proc)
 	return r
 }
 
@@ -223,6 +229,10 @@ func (r *Reader) Status() (Status, error) {
 	absent("links", err)
 	s.BlockDevices, err = r.readBlockDevices()
 	absent("block_devices", err)
+	if s.Memory.SwapUsedMiB > 0 {
+		s.SwapReads, err = r.readSwapReads()
+		absent("swap_reads", err)
+	}
 	if r.machine != nil {
 		speed := s.CPU.Speed
 		s.CPU, s.Memory, err = r.machine()

@@ -19,6 +19,7 @@ func newFixture() fixture {
 	m := fixture{
 		"sys/devices/system/cpu/online":  "0-7\n",
 		"sys/devices/system/node/online": "0-1\n",
+		"proc/vmstat":                    "pswpin 0\n", "proc/swaps": "Filename Type Size Used Priority\n",
 		"proc/meminfo": "MemTotal:       16777216 kB\nMemFree:  1 kB\n" +
 			"MemAvailable:    8388608 kB\nSwapTotal: 2048 kB\nSwapFree: 1024 kB\nHugePages_Total:       0\n",
 		"proc/pressure/cpu":            "some avg10=12.50 avg60=1.00 avg300=0.10 total=1500000\n",
@@ -121,10 +122,10 @@ func TestStatusOfABareMachine(t *testing.T) {
 		IOPressure:     &Pressure{Full10: 0.5},
 		Load:           &Load{One: 0.2, Five: 0.18, Fifteen: 0.12, Runnable: 3, Tasks: 80},
 		Switches:       987654,
-		BootedAt:       time.Unix(7, 0),
-		NUMANodes:      2,
-		Agent:          &ProcessUsage{CPU: 2 * time.Second, RSSMiB: 2560 * float64(os.Getpagesize()) / mib, Threads: 9},
-		Links:          []Link{{Name: "eth0", Up: true, SpeedMb: 10000}},
+		SwapReads:      &SwapReads{}, BootedAt: time.Unix(7, 0),
+		NUMANodes: 2,
+		Agent:     &ProcessUsage{CPU: 2 * time.Second, RSSMiB: 2560 * float64(os.Getpagesize()) / mib, Threads: 9},
+		Links:     []Link{{Name: "eth0", Up: true, SpeedMb: 10000}},
 		Absent: map[string]string{
 			"cpu.quota": errNoController.Error(), "cpu.cpuset": errNoController.Error(), "memory.limit": errNoController.Error(),
 		},

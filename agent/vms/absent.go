@@ -49,6 +49,9 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	if some, _ := v.Domain.HasNetworkDisks(); some {
 		add("disk", "the kernel does not count the disks that QEMU itself reaches over the network, such as RBD, iSCSI and NBD")
 	}
+	if v.faults.isBlind && v.Memory.SwappedMiB > 0 {
+		add(string(bpf.SignalFaults), "the VM has no memory cgroup of its own, so under KVM most of its reads from the host's swap are not counted")
+	}
 	isManaged := v.Domain.Reference != ""
 	if isManaged {
 		add("dirty-rate", "only the VM's manager can ask QEMU")

@@ -114,12 +114,13 @@ func (m *Monitor) suffersFrom(kind resource.Kind) bool {
 }
 
 func (m *Monitor) readMemory(reserve float64) resource.MemoryReadings {
-	in := resource.MemoryReadings{Guests: make(map[string]resource.GuestMemory, len(m.vms))}
+	in := resource.MemoryReadings{Guests: make(map[string]resource.GuestMemory, len(m.vms)), SwapReads: m.host.SwapReads}
 	withQEMU := 0.0
 	for id, v := range m.vms {
 		dom := &v.Domain
+		m.updateFaults(v)
 		in.Guests[id] = resource.GuestMemory{SizeMiB: dom.MemoryMiB, MaxMiB: dom.MaxMemoryMiB, Stats: v.GuestMemory,
-			MajorFaults: v.sums.majorFaults.result(), DiskLatency: v.Usage.DiskLatency, DiskIOPS: v.Usage.IOPS}
+			MajorFaults: v.faults.rateOr(v.sums.majorFaults.result()), DiskLatency: v.Usage.DiskLatency, DiskIOPS: v.Usage.IOPS}
 		if dom.HugePageKiB == 0 && v.ResidentMiB > 0 {
 			in.Occupied += min(v.ResidentMiB, dom.MaxMemoryMiB)
 			withQEMU += v.ResidentMiB

@@ -14,7 +14,7 @@ type Rates struct {
 	Overhead            float64 // the part of Used that is of QEMU's own threads, and not of the virtual CPUs
 	DiskRead, DiskWrite float64 // bytes/s
 	Network             NetworkRates
-	MajorFaults         float64 // per second
+	MajorFaults         float64 // per second; while the host uses swap, as of the last inventory
 	Switches            float64 // context switches per second
 }
 

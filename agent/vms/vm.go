@@ -75,6 +75,7 @@ type trackedVM struct {
 	elapsed  float64 // seconds between the last two samples
 
 	memory         memoryMeter
+	faults         faultMeter
 	container      containerMeter
 	hasMemoryLimit bool // of a container
 
@@ -130,6 +131,7 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 	if _, only := v.Domain.HasNetworkDisks(); only {
 		r.DiskRead, r.DiskWrite = math.NaN(), math.NaN()
 	}
+	r.MajorFaults = v.faults.rateOr(r.MajorFaults)
 	first := !v.sampled
 	v.elapsed = (s.At - v.sample.At).Seconds()
 	v.sample, v.sampled, v.missed = *s, true, min(intervals-1, maxMissed)

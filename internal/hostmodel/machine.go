@@ -25,6 +25,7 @@ type Machine struct {
 	busySeconds           float64
 	mergedMiB             float64
 	usedMiB, swapMiB      float64
+	swapReads             float64
 	devices               []*device // Host.Disk first
 	ports                 []*port
 	cpuStall, memoryStall host.Pressure

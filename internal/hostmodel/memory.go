@@ -33,6 +33,7 @@ func (m *Machine) serveMemory(seconds float64) {
 		p.Loss.Memory += stalled * seconds
 		if m.BalloonsAt == 0 {
 			p.majorFaults += faultsPerSecond * seconds
+			m.swapReads += faultsPerSecond * seconds
 			continue
 		}
 		p.balloonMiB = p.MemoryMiB - p.residentMiB

@@ -34,6 +34,9 @@ func (m *Machine) Status() host.Status {
 			MergedMiB: m.mergedMiB},
 		CPUPressure: new(m.cpuStall), MemoryPressure: new(m.memoryStall), IOPressure: new(m.ioStall),
 	}
+	if m.swapMiB > 0 {
+		s.SwapReads = &host.SwapReads{Pages: uint64(m.swapReads), Requests: uint64(m.swapReads), Time: toDuration(m.swapReads * faultSeconds)}
+	}
 	for _, d := range m.devices {
 		if d.spec != nil {
 			s.BlockDevices = append(s.BlockDevices, d.status())
@@ -92,11 +95,15 @@ func newLinkStats(rx, tx float64) bpf.LinkStats {
 
 var absentSignals = []bpf.Absence{{Signal: bpf.SignalSwitches, Reason: "simulated"}}
 
-// CompleteSample adds all counters but those of the vCPUs. What the host swaps in counts as read by the process.
+// CgroupFaults returns the major faults of the VM's cgroup.
+func (p *Process) CgroupFaults() uint64 { return uint64(p.majorFaults) }
+
+// CompleteSample adds all counters but those of the vCPUs. As under KVM, a kernel worker reads what the guest needs from
+// the host's swap, so the process has neither those faults nor those bytes.
 func (p *Process) CompleteSample(s *bpf.Sample) {
 	s.Emulator = toDuration(p.qemuSeconds)
-	s.RSS, s.MajorFaults = uint64(p.residentMiB*mib), uint64(p.majorFaults)
-	read, written := p.majorFaults*faultBytes, 0.0
+	s.RSS = uint64(p.residentMiB * mib)
+	read, written := 0.0, 0.0
 	for _, d := range p.disks {
 		read += d.counters.read
 		written += d.counters.written

@@ -180,6 +180,16 @@ func (s *Sampler) ReadSwappedMiB(id string) (mib float64) {
 	return mib
 }
 
+// ReadCgroupFaults returns the major faults of a VM's cgroup.
+func (s *Sampler) ReadCgroupFaults(id string) (faults uint64, isKnown bool) {
+	s.driver.forEachProcess(func(_ *host, v *vm) {
+		if v.dom.ID == id {
+			faults, isKnown = v.process.CgroupFaults(), true
+		}
+	})
+	return faults, isKnown
+}
+
 // DiskStats implements platform.DiskMeter, for the same hosts as Memory.
 func (d *Driver) DiskStats(context.Context) (map[string][]platform.DiskStats, error) {
 	all := map[string][]platform.DiskStats{}

@@ -5,12 +5,13 @@ import (
 	"math"
 	"time"
 
+	"headroom/agent/host"
 	"headroom/agent/platform"
 )
 
 const (
-	// From SwapFaults major faults per second, a VM waits for the host's swap. From GuestSwapBytes per second, a
-	// guest waits for its own.
+	// From SwapFaults major faults per second, a VM waits for the host's swap, and on a slow device with fewer. From
+	// GuestSwapBytes per second, a guest waits for its own.
 	SwapFaults     = 20
 	GuestSwapBytes = SwapFaults * pageBytes
 	pageBytes      = 4096
@@ -21,9 +22,6 @@ const (
 	// balloonTolerance is the share of a size within which two sizes count as equal.
 	balloonTolerance = 0.02
 	balloonLearnTime = 30 * time.Second
-	// A page fault takes between these, in seconds.
-	minFaultTime = 0.0002
-	maxFaultTime = 0.02
 )
 
 // MemoryReadings is one interval of a host's memory.
@@ -34,14 +32,16 @@ type MemoryReadings struct {
 	Cached float64
 	// Stalled and StalledOnIO are the shares of the time in which any task waited for memory and for I/O (PSI); 0 if not known.
 	Stalled, StalledOnIO float64
-	Guests               map[string]GuestMemory
+	// SwapReads is nil if it is not known.
+	SwapReads *host.SwapReads
+	Guests    map[string]GuestMemory
 }
 
 // GuestMemory is one interval of a VM's memory. A number that is not known is NaN.
 type GuestMemory struct {
 	// SizeMiB is what the balloon leaves of MaxMiB.
 	SizeMiB, MaxMiB float64
-	MajorFaults     float64 // of its process, per second
+	MajorFaults     float64 // per second
 	DiskLatency     float64 // seconds
 	DiskIOPS        float64
 	Stats           *platform.MemoryStats
@@ -67,6 +67,7 @@ type RAM struct {
 	BalloonLimit LearnedLimit
 	guests       map[string]balloon
 	reclaim      persistence
+	swap         swapMeter
 	isSwapping   bool
 }
 
@@ -101,8 +102,12 @@ func (m *RAM) Observe(now time.Time, in MemoryReadings, interval time.Duration) 
 		isManaged = isManaged || now.Sub(balloons[vm].resizedAt) < limitLife
 	}
 	m.guests = balloons
-	m.isSwapping = faults >= SwapFaults && in.Use >= exhaustedMemory
-	faultTime := m.estimateFaultTime(&in, faults)
+
+	measured := m.swap.measureFaultTime(in.SwapReads, faults*interval.Seconds())
+	faultTime := estimateFaultTime(&in, measured, faults)
+	waitsForSwap := func(faults float64) bool { return faults >= SwapFaults || faults*measured >= NoticeableLoss }
+	m.isSwapping = in.Use >= exhaustedMemory && waitsForSwap(faults)
+
 	isReclaiming := isManaged && in.Use+in.Cached >= reclaimedMemory
 	isAtLimit := in.Occupied >= (1-2*balloonTolerance)*m.BalloonLimit.Value // else the balloons are being deflated
 
@@ -110,7 +115,7 @@ func (m *RAM) Observe(now time.Time, in MemoryReadings, interval time.Duration) 
 	guestsSwap := false
 	for vm, guest := range in.Guests {
 		use := MemoryUse{Loss: math.Min(1, guest.MajorFaults*faultTime), SwapIn: math.NaN()}
-		use.IsShort = m.isSwapping && guest.MajorFaults >= SwapFaults
+		use.IsShort = m.isSwapping && waitsForSwap(guest.MajorFaults)
 		if swap := balloons[vm].swap; swap.isKnown {
 			use.SwapIn = swap.rate.bytes
 		}
@@ -129,20 +134,6 @@ func (m *RAM) Observe(now time.Time, in MemoryReadings, interval time.Duration) 
 	}
 	m.learnLimit(now, in.Occupied, guestsSwap, isAtLimit, interval)
 	return uses
-}
-
-// estimateFaultTime returns the seconds that a major fault takes. Linux counts most of the wait for swap as I/O
-// pressure, so that is divided between the faults and the VMs' disk requests.
-func (m *RAM) estimateFaultTime(in *MemoryReadings, faults float64) float64 {
-	seconds := shareOf(in.Stalled, faults)
-	if m.isSwapping {
-		requests := faults
-		for _, guest := range in.Guests {
-			requests += orZero(guest.DiskIOPS)
-		}
-		seconds = max(seconds, in.StalledOnIO/requests)
-	}
-	return min(maxFaultTime, max(minFaultTime, seconds))
 }
 
 func (m *RAM) learnLimit(now time.Time, occupied float64, guestsSwap, isAtLimit bool, interval time.Duration) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/agent/host"
 	"headroom/agent/platform"
 )
 
@@ -22,6 +23,35 @@ func TestWaitForSwapIncludesItsShareOfIOPressure(t *testing.T) {
 		uses := new(RAM).Observe(time.Now(), in, 5*time.Second)
 		if got := uses["victim"].Loss; !(math.Abs(got-c.wantLoss) < 0.001) {
 			t.Errorf("%s: the victim loses %.3f, want %.2f", name, got, c.wantLoss)
+		}
+	}
+}
+
+// On a host with many busy CPUs, a guest's wait hardly shows as pressure.
+func TestWaitForSwapIsThatOfItsDevice(t *testing.T) {
+	for name, c := range map[string]struct {
+		faults    float64
+		perSecond host.SwapReads
+		wantLoss  float64
+		wantShort bool
+	}{
+		"an SSD":                {1000, host.SwapReads{Pages: 1000, Requests: 1000, Time: 300 * time.Millisecond}, 0.3, true},
+		"reading ahead":         {1000, host.SwapReads{Pages: 8000, Requests: 3000, Time: 900 * time.Millisecond}, 0.3, true},
+		"a busy hard disk":      {10, host.SwapReads{Pages: 10, Requests: 10, Time: 500 * time.Millisecond}, 0.5, true},
+		"a few old pages":       {10, host.SwapReads{Pages: 10, Requests: 10, Time: 3 * time.Millisecond}, 0.003, false},
+		"zram":                  {500, host.SwapReads{Pages: 500, Requests: 500, Time: 2 * time.Millisecond}, 0.01, true},
+		"zswap before a file":   {1000, host.SwapReads{Pages: 100, Requests: 900, Time: 900 * time.Millisecond}, 0.1, true},
+		"no device that counts": {1000, host.SwapReads{Pages: 1000}, 0.2, true},
+	} {
+		var ram RAM
+		var use MemoryUse
+		for second := range uint64(2) {
+			reads := host.SwapReads{Pages: second * c.perSecond.Pages, Requests: second * c.perSecond.Requests, Time: time.Duration(second) * c.perSecond.Time}
+			in := MemoryReadings{Use: 1, SwapReads: &reads, Guests: map[string]GuestMemory{"db": {MajorFaults: c.faults}}}
+			use = ram.Observe(testEpoch, in, time.Second)["db"]
+		}
+		if !(math.Abs(use.Loss-c.wantLoss) < 0.001) || use.IsShort != c.wantShort {
+			t.Errorf("%s: %+v, want a loss of %.3f, short: %t", name, use, c.wantLoss, c.wantShort)
 		}
 	}
 }

@@ -41,7 +41,8 @@ func (c *Case) victimLoss(resource api.Resource) api.Values {
 func (c *Case) findSwapping() []api.Incident {
 	faults, swapped, lost := c.victimMeans(usage.MetricMajorFaults), c.victimMeans(usage.MetricSwapIn), c.victimLoss(api.ResourceMemory)
 	steps := c.selectSteps(func(step int) bool {
-		return faults.At(step) >= model.SwapFaults || swapped.At(step) >= model.GuestSwapBytes && lost.At(step) > 0
+		hasSlowFaults := faults.At(step) > 0 && lost.At(step) >= model.NoticeableLoss
+		return faults.At(step) >= model.SwapFaults || hasSlowFaults || swapped.At(step) >= model.GuestSwapBytes && lost.At(step) > 0
 	})
 	return c.explainShortage(api.ResourceMemory, steps, c.Host.Measured[api.MetricMemoryResident].Mean)
 }

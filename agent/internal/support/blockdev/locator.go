@@ -62,6 +62,16 @@ func (l *Locator) LocateDataset(dataset string) Location {
 	return l.recall("zfs:"+dataset, func() Location { return l.locateDataset(dataset) })
 }
 
+// NameFileDevice returns the kernel's name of the device on which the file system of a path is mounted, such as dm-1
+// or sda2. It returns "" if there is no single device. The path must have no symbolic links, and is not accessed.
+func (l *Locator) NameFileDevice(path string) string {
+	location := l.recall("device:"+path, func() Location {
+		mount := l.mounts.find(path)
+		return Location{Name: l.nameDevice(uint32(mount.Major), uint32(mount.Minor))}
+	})
+	return location.Name
+}
+
 func (l *Locator) recall(key string, locate func() Location) Location {
 	l.mu.Lock()
 	defer l.mu.Unlock()

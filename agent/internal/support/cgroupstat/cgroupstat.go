@@ -1,5 +1,5 @@
 // Package cgroupstat reads the counters of a cgroup of version 2, including those below it. Begin at Read.
-// It needs no capability.
+// ReadMajorFaults also reads version 1. The package needs no capability.
 package cgroupstat
 
 import (

@@ -21,3 +21,17 @@ func FuzzStats(f *testing.F) {
 		}
 	})
 }
+
+func TestMajorFaultsIncludeCgroupsBelow(t *testing.T) {
+	for text, want := range map[string]uint64{
+		"pgfault 900\npgmajfault 7\n":        7,
+		"pgmajfault 0\ntotal_pgmajfault 9\n": 9,
+	} {
+		if got, isKnown := parseMajorFaults(text); got != want || !isKnown {
+			t.Errorf("%q: %d, %t; want %d", text, got, isKnown, want)
+		}
+	}
+	if _, isKnown := ReadMajorFaults(t.TempDir()); isKnown {
+		t.Error("a cgroup without a memory controller has faults")
+	}
+}
