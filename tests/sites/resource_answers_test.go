@@ -91,16 +91,19 @@ func (s *resourceSite) measureLoss(d time.Duration) (vmSeconds float64) {
 }
 
 // The truth is the loss before the plan is applied, less that in an equal time afterwards. Agents see only a part of
-// the time that is lost to memory and network, so there the lower bound is from the loss that the same report shows.
+// the time that is lost to the network, so the lower bound is from the loss that the same report shows.
 func TestBenefitCoversEachResource(t *testing.T) {
 	require.Time(t)
 	for name, c := range map[string]struct {
 		busy  need
 		saved func(api.SavedTime) float64
+		// pastShare is the least that the report claims afterwards. It then knows how much memory the host would have
+		// lacked, but not how much slower its swap is.
+		pastShare float64
 	}{
-		"memory":  {need{Threads: 1, MemoryMiB: 4.2 * gib}, func(s api.SavedTime) float64 { return s.Memory }},
-		"disk":    {need{Threads: 1, MemoryMiB: gib, Read: 150e6}, func(s api.SavedTime) float64 { return s.Disk }},
-		"network": {need{Threads: 1, MemoryMiB: gib, Send: 400e6}, func(s api.SavedTime) float64 { return s.Network }},
+		"memory":  {need{Threads: 1, MemoryMiB: 4.2 * gib}, func(s api.SavedTime) float64 { return s.Memory }, 0.125},
+		"disk":    {need{Threads: 1, MemoryMiB: gib, Read: 150e6}, func(s api.SavedTime) float64 { return s.Disk }, 0.5},
+		"network": {need{Threads: 1, MemoryMiB: gib, Send: 400e6}, func(s api.SavedTime) float64 { return s.Network }, 0.5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runAdvised(t, func(s *resourceSite) {
@@ -122,9 +125,13 @@ func TestBenefitCoversEachResource(t *testing.T) {
 				}
 				hv1.ApproveSteps(planned.Plan.ListMoves())
 				truth -= s.measureLoss(15 * time.Minute)
-				for _, b := range []*api.Benefit{planned.PlanBenefit, s.askAssessment().Benefit} {
+				for _, claim := range []struct {
+					benefit    *api.Benefit
+					leastShare float64
+				}{{planned.PlanBenefit, 0.5}, {s.askAssessment().Benefit, c.pastShare}} {
+					b := claim.benefit
 					s.T.Logf("truly saved %.0f VM-seconds, shown as lost %.0f, reported %+v", truth, shown, b)
-					if b == nil || c.saved(b.SavedTime) < max(60, min(truth, shown)/2) || c.saved(b.SavedTime) > 1.5*truth || b.SavedCS > 1 {
+					if b == nil || c.saved(b.SavedTime) < max(60, claim.leastShare*min(truth, shown)) || c.saved(b.SavedTime) > 1.5*truth || b.SavedCS > 1 {
 						s.T.Fail()
 					}
 				}
