@@ -1,4 +1,5 @@
-// Package httpserver has what all HTTP servers of headroom share.
+// Package httpserver has what all HTTP servers of headroom share: CloseUnusedOnShutdown lets a server shut down without
+// waiting for connections that never sent a request. It imports nothing of this module.
 package httpserver
 
 import (
