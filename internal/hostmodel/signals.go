@@ -98,12 +98,12 @@ var absentSignals = []bpf.Absence{{Signal: bpf.SignalSwitches, Reason: "simulate
 // CgroupFaults returns the major faults of the VM's cgroup.
 func (p *Process) CgroupFaults() uint64 { return uint64(p.majorFaults) }
 
-// CompleteSample adds all counters but those of the vCPUs. As under KVM, a kernel worker reads what the guest needs from
-// the host's swap, so the process has neither those faults nor those bytes.
+// CompleteSample adds all counters but those of the vCPUs. As under KVM, what the host swaps in counts as read by
+// the process, but the faults count for a kernel worker.
 func (p *Process) CompleteSample(s *bpf.Sample) {
 	s.Emulator = toDuration(p.qemuSeconds)
 	s.RSS = uint64(p.residentMiB * mib)
-	read, written := 0.0, 0.0
+	read, written := p.majorFaults*faultBytes, 0.0
 	for _, d := range p.disks {
 		read += d.counters.read
 		written += d.counters.written
