@@ -62,13 +62,18 @@ func (l *Lab) askGuest(ctx context.Context, vm VM, request string) (string, erro
 
 // ServeTraffic serves the ports of wire.TrafficPeer until stop is called.
 func (l *Lab) ServeTraffic(ctx context.Context) (stop func(), err error) {
+	return ServeTrafficIn(ctx, l.netPin("switch"))
+}
+
+// ServeTrafficIn is ServeTraffic in the network namespace of a file.
+func ServeTrafficIn(ctx context.Context, namespace string) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var peer trafficPeer
 	stop = func() {
 		cancel()
 		peer.handlers.Wait()
 	}
-	if err := RunInNetNS(l.netPin("switch"), func() error { return peer.listen(ctx) }); err != nil {
+	if err := RunInNetNS(namespace, func() error { return peer.listen(ctx) }); err != nil {
 		stop()
 		return nil, fmt.Errorf("serve the guests' traffic: %w", err)
 	}

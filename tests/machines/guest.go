@@ -27,7 +27,7 @@ type Guest struct {
 	HasSharedMemory bool
 	// HasTwoDisks is as in [wire.Params]. The caller attaches the disks.
 	HasTwoDisks bool
-	// LoadAddress, in 192.168.122.0/24, makes the guest wait there for StartLoad instead of playing its script.
+	// LoadAddress, in the network "default" (192.168.122.0/24), makes the guest wait there for StartLoad instead of playing its script.
 	LoadAddress string
 }
 
@@ -101,15 +101,6 @@ func (m *Machine) BootGuest(ctx context.Context, guest string) error {
 		}
 		return err
 	})
-}
-
-// StartLoad starts a load in the machine's guest with that Guest.LoadAddress.
-func (m *Machine) StartLoad(ctx context.Context, address string, load wire.Load) error {
-	reply, err := m.Run(ctx, fmt.Sprintf("exec 3<>/dev/tcp/%s/%s && echo %s >&3 && cat <&3", address, wire.LoadPort, load))
-	if err == nil && reply != wire.LoadOK {
-		return fmt.Errorf("the guest refuses its load: %s", reply)
-	}
-	return err
 }
 
 // WaitGuestReport waits until a guest has sent a report on this machine after report

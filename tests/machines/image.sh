@@ -4,6 +4,7 @@
 # run it. Everything comes from this machine's Debian mirror. If RELEASE ends in -xen, the
 # machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt, and
 # with -incus7 that is the one of the backports. With -selinux it has SELinux instead of AppArmor.
+# With -backports it has the kernel of the backports.
 # Plain trixie also has NFS, thin LVM and Open vSwitch, whose services a test has to start.
 set -euo pipefail
 release=$1
@@ -38,8 +39,9 @@ fi
 exec 9>&-
 
 packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,iputils-ping,openssh-server,less
-packages+=,linux-image-amd64,apparmor,apparmor-utils,man-db,bash-completion
-packages+=,dnsmasq-base
+packages+=,apparmor,apparmor-utils,man-db,bash-completion
+packages+=,dnsmasq-base,dmsetup,ethtool,linux-image-amd64
+[[ $release != *-backports ]] || packages+=/$release
 libvirt=libvirt-daemon-system,libvirt-clients
 incus=ovmf,qemu-utils,qemu-system-modules-spice,curl,jq
 stacks=nfs-kernel-server,nftables,lvm2,thin-provisioning-tools,libvirt-daemon-driver-storage-logical,openvswitch-switch
@@ -59,7 +61,7 @@ initramfs='cd "$1" && mkdir -p etc/initramfs-tools/conf.d usr/share/initramfs-to
   printf "%s\n" virtio_pci virtio_blk virtio_net ext4 >usr/share/initramfs-tools/modules.d/machines'
 
 sed "s/bookworm/$suite/g" $sources >"$release.sources"
-[[ $release != *-incus7 ]] || sed -i "s/^Suites: $suite .*/& $suite-backports/" "$release.sources"
+[[ $release != *-incus7 && $release != *-backports ]] || sed -i "s/^Suites: $suite .*/& $suite-backports/" "$release.sources"
 mmdebstrap --variant=apt --include="$packages" \
   --aptopt='APT::Install-Recommends "false"' \
   --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' \

@@ -14,6 +14,8 @@ type Release string
 const (
 	Bookworm Release = "bookworm" // Debian 12, kernel 6.1, libvirt 9.0
 	Trixie   Release = "trixie"   // Debian 13, kernel 6.12, libvirt 11.3
+	// TrixieBackports is Debian 13 with the newest kernel that Debian offers for it.
+	TrixieBackports Release = "trixie-backports"
 	// BookwormXen is Debian 12 with Xen 4.17 and libvirt 9.0, instead of KVM.
 	BookwormXen Release = "bookworm-xen"
 	// BookwormSELinux is Debian 12 with SELinux instead of AppArmor. It boots in permissive mode.

@@ -20,6 +20,9 @@ type loadServer struct {
 	memory  workingSet
 	running map[wire.Operation]*runningLoad
 	timed   *runningLoad
+
+	startedAt time.Time
+	totals    operationTotals
 }
 
 // serveLoads answers one request after the other. It returns only if it fails.
@@ -35,7 +38,7 @@ func serveLoads(address string) error {
 		return err
 	}
 	fmt.Print(wire.Report{Seq: 1}) // the lab waits for it
-	s := loadServer{running: map[wire.Operation]*runningLoad{}}
+	s := loadServer{running: map[wire.Operation]*runningLoad{}, startedAt: time.Now()}
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
@@ -56,8 +59,11 @@ func (s *loadServer) answer(request io.Reader) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if string(line) == wire.ReadLatencies {
+	switch string(line) {
+	case wire.ReadLatencies:
 		return s.formatLatencies()
+	case wire.ReadCounters:
+		return s.formatCounters()
 	}
 	load, err := wire.ParseLoad(string(line))
 	if err != nil {
@@ -70,7 +76,7 @@ func (s *loadServer) answer(request io.Reader) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	started := startLoad(load, workers)
+	started := startLoad(load, workers, &s.totals)
 	s.running[load.Operation] = started
 	if load.IsTimed {
 		s.timed = started
@@ -100,14 +106,16 @@ type runningLoad struct {
 	err       error
 }
 
-func startLoad(load wire.Load, workers []worker) *runningLoad {
+func startLoad(load wire.Load, workers []worker, totals *operationTotals) *runningLoad {
 	r := &runningLoad{}
 	queue := make(chan time.Time)
 	for _, w := range workers {
 		r.workers.Go(func() {
 			defer w.close()
 			for due := range queue {
+				begun := time.Now()
 				err := w.operate()
+				totals.add(time.Since(begun))
 				if load.IsTimed {
 					r.record(time.Since(due), err)
 				}

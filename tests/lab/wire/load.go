@@ -7,7 +7,7 @@ import (
 
 // TCP ports of guests with Params.TakesLoads.
 const (
-	// LoadPort is the guest's. A connection carries one line, a Load or ReadLatencies. The reply ends with LoadOK, or is an error message.
+	// LoadPort is the guest's. A connection carries one line, a Load, ReadLatencies or ReadCounters. The reply ends with LoadOK, or is an error message.
 	LoadPort = "81"
 	// EchoPort and DiscardPort are those of TrafficPeer. DiscardPort is a UDP port too.
 	EchoPort    = "7"

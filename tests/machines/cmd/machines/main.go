@@ -18,7 +18,7 @@ import (
 )
 
 const usage = `usage:
-  machines up RELEASE...          start hv1, hv2, ... (bookworm, trixie, bookworm-xen, bookworm-selinux, trixie-incus[7]) until Ctrl-C
+  machines up RELEASE...          start hv1, hv2, ... (bookworm, trixie[-backports], bookworm-xen, bookworm-selinux, trixie-incus[7]) until Ctrl-C
   machines build GROUP...         build and boot what is missing for each GROUP of releases, such as bookworm,trixie
   machines run MACHINE COMMAND    run a shell command on a machine; standard input goes there too.
                                   If several groups run: GROUP/MACHINE`
