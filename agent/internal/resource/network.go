@@ -14,8 +14,8 @@ const (
 	busyPort = 0.9
 	fullPort = 0.95
 	// The kernel does not tell how long a VM's packets wait. The model assumes queueSeconds for each packet on a
-	// saturated uplink, and a loss of at most hiddenShare.
-	queueSeconds = 0.01
+	// saturated uplink, and a loss of at most hiddenShare. It is the target of fq_codel, the default queue under systemd.
+	queueSeconds = 0.005
 	packetBytes  = 1500
 	// The host's own traffic displaces VMs that had busyGuests of the port, and now get less than displacedShare of that.
 	busyGuests     = 0.25
