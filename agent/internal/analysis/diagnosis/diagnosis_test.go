@@ -51,7 +51,7 @@ func newCase(victim, neighbour, usual levels) *Case {
 
 func TestIncidentsOfMemoryDiskAndNetwork(t *testing.T) {
 	const read, write, rx, tx = api.MetricDiskRead, api.MetricDiskWrite, api.MetricNetRx, api.MetricNetTx
-	const noisy = api.IncidentNeighbour
+	const noisy, lostMemory = api.IncidentNeighbour, api.MetricLostMemory
 	const resident, used, faults = api.MetricMemoryResident, api.MetricMemoryUsed, usage.MetricMajorFaults
 	const cpu, iops, swap, lostDisk = api.MetricCPU, api.MetricDiskIOPS, usage.MetricSwapIn, api.MetricLostDisk
 	for name, c := range map[string]struct {
@@ -65,7 +65,7 @@ func TestIncidentsOfMemoryDiskAndNetwork(t *testing.T) {
 		"an upload fills the link":    {levels{tx: 5e6}, levels{tx: 90e6}, levels{tx: 5e6}, noisy, api.ResourceNetwork},
 		"the link is full duplex":     {levels{rx: 60e6}, levels{tx: 60e6}, levels{tx: 5e6}, "", ""},
 		"the host swaps":              {levels{resident: 900, faults: 80}, levels{resident: 7000}, levels{resident: 1000}, noisy, api.ResourceMemory},
-		"the host's swap is slow":     {levels{resident: 900, faults: 9, api.MetricLostMemory: 0.4}, levels{resident: 7000}, levels{resident: 1000}, noisy, api.ResourceMemory},
+		"the host's swap is slow":     {levels{faults: 9, lostMemory: 0.4}, levels{resident: 7000}, levels{resident: 1000}, noisy, api.ResourceMemory},
 		"the guest is out of memory":  {levels{used: 2000}, nil, levels{used: 900}, api.IncidentOwnLimit, api.ResourceMemory},
 		"small requests queue up":     {levels{iops: 9, lostDisk: 0.8}, levels{iops: 90, lostDisk: 0.1}, levels{iops: 9}, noisy, api.ResourceDisk},
 		"a busy disk is not slow":     {levels{read: 5e6, lostDisk: 0}, levels{write: 90e6}, levels{read: 5e6}, "", ""},
