@@ -67,9 +67,12 @@ func (r *Reader) listSwapDevices() ([]string, error) {
 
 	var devices []string
 	for _, area := range areas {
-		device := filepath.Base(area.Filename)
+		// The kernel marks a device whose node was removed or replaced after swapon.
+		path := strings.TrimSuffix(strings.ReplaceAll(area.Filename, `\040`, " "), " (deleted)")
+
+		device := filepath.Base(path)
 		if area.Type == "file" {
-			device = r.locator.NameFileDevice(strings.ReplaceAll(area.Filename, `\040`, " "))
+			device = r.locator.NameFileDevice(path)
 		}
 		if area.Used > 0 && device != "" && !slices.Contains(devices, device) {
 			devices = append(devices, device)

@@ -26,6 +26,7 @@ func TestSwapReadsAreThoseOfDevicesInUse(t *testing.T) {
 		"/dev/dm-1 partition 9 1 -2\n":                               {70, 10, 200 * time.Millisecond},
 		"/dev/dm-1 partition 9 0 -2\n/dev/zram0 partition 9 1 100\n": {70, 50, time.Millisecond},
 		"/swap1 file 9 1 -2\n/swap\\0402 file 9 1 -3\n":              {70, 7, 70 * time.Millisecond},
+		"/dm-1\\040(deleted) partition 9 1 -2\n":                     {70, 10, 200 * time.Millisecond},
 		"/data/swap file 9 1 -2\n":                                   {Pages: 70},
 	} {
 		reader := newSwappingFixture(swaps).reader(t, "")
