@@ -87,10 +87,16 @@ func chooseDirtyRateMode(text string, usesSwap bool) (libvirt.DomainDirtyRateCal
 	switch {
 	case isResident, !usesSwap && !hasSharedMemory(&x):
 		return libvirt.DOMAIN_DIRTYRATE_MODE_PAGE_SAMPLING, nil
+	case x.Type == "kvm" && hasDirtyRing(&x): // QEMU then refuses the bitmap
+		return libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_RING, nil
 	case x.Type == "kvm":
 		return libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_BITMAP, nil
 	}
 	return 0, errors.New("without KVM, measuring would make the VM's shared memory grow, or read its pages back from swap")
+}
+
+func hasDirtyRing(x *libvirtxml.Domain) bool {
+	return x.Features != nil && x.Features.KVM != nil && x.Features.KVM.DirtyRing != nil && x.Features.KVM.DirtyRing.State == "on"
 }
 
 func readDirtyRate(dom *libvirt.Domain) (libvirt.DomainStatsDirtyRate, error) {

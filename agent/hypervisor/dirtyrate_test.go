@@ -55,3 +55,18 @@ func TestMeasuringReadsNothingBackFromSwap(t *testing.T) {
 		t.Error("without KVM, the pages of a swapped VM are sampled")
 	}
 }
+
+// QEMU refuses the mode dirty-bitmap for a VM with a dirty ring, and the mode dirty-ring for any other.
+func TestDirtyLogIsTheOneThatTheVMHas(t *testing.T) {
+	for features, want := range map[string]libvirt.DomainDirtyRateCalcFlags{
+		"<acpi/>":                                         libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_BITMAP,
+		"<kvm><hidden state='on'/></kvm>":                 libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_BITMAP,
+		"<kvm><dirty-ring state='off'/></kvm>":            libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_BITMAP,
+		"<kvm><dirty-ring state='on' size='4096'/></kvm>": libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_RING,
+	} {
+		got, err := chooseDirtyRateMode("<domain type='kvm'><features>"+features+"</features></domain>", true)
+		if err != nil || got != want {
+			t.Errorf("%s: mode %d, %v; want %d", features, got, err, want)
+		}
+	}
+}
