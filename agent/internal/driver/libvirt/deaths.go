@@ -58,6 +58,8 @@ func (w *deathWatch) noteEvent(ev platform.Event) {
 	switch {
 	case ev.Kind == platform.EventResumed:
 		w.addRunning(vm, ev.Name)
+	case ev.Kind == platform.EventCrashed: // the guest has panicked; QEMU stops only if <on_crash> says so
+		w.reportDeath(driver.Death{VM: vm})
 	case ev.Kind == platform.EventStopped:
 		w.collectKills()
 		if ev.Detail == platform.ReasonCrashed {
@@ -114,6 +116,8 @@ func (w *deathWatch) noteDomain(dom *platform.Domain, askedAt time.Time) {
 	case evidence.eventAt.After(askedAt):
 	case dom.Incoming, dom.State == platform.Paused && dom.Reason == platform.ReasonMigration:
 		w.endRunning(vm)
+	case dom.State == platform.Crashed:
+		w.reportDeath(driver.Death{VM: vm, PrecedesStart: !w.hasListed})
 	case dom.State == platform.ShutOff:
 		if dom.Reason == platform.ReasonCrashed {
 			w.reportDeath(driver.Death{VM: vm, PrecedesStart: !w.hasListed})

@@ -57,6 +57,8 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 		listsNothing = func(h *watchedHost) { h.watch.noteDomains(nil, time.Now(), false) }
 		resumes      = sendEvent(platform.EventResumed, "")
 		crashes      = sendEvent(platform.EventStopped, platform.ReasonCrashed)
+		panics       = sendEvent(platform.EventCrashed, "")
+		listsPanic   = listDomain(platform.Domain{State: platform.Crashed}, 0)
 		beforeStart  = []driver.Death{{VM: "1", Name: "db", PrecedesStart: true}}
 		once         = []driver.Death{{VM: "1", Name: "db"}}
 	)
@@ -74,6 +76,10 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 		"a VM that is restarted at once":   {[]hostStep{listsRunning, crashes, resumes, listDomain(crashed, 3*time.Second), listsRunning}, once},
 		"a paused VM":                      {[]hostStep{listDomain(platform.Domain{State: platform.Paused, Reason: platform.ReasonUser}, 0), crashes}, once},
 		"a crash while the agent is down":  {[]hostStep{listsRunning, restartAgent, listsCrashed}, beforeStart},
+		"a panic with on_crash destroy":    {[]hostStep{listsRunning, panics, listsPanic, crashes, listsCrashed}, once},
+		"a panic with on_crash restart":    {[]hostStep{listsRunning, panics, resumes, listsRunning}, once},
+		"a panic with on_crash preserve":   {[]hostStep{listsRunning, panics, listsPanic, restartAgent, listsPanic}, once},
+		"a panic while the agent is down":  {[]hostStep{listsRunning, restartAgent, listsPanic}, beforeStart},
 		"a crash before the installation":  {steps: []hostStep{listsCrashed}},
 		"virsh destroy":                    {steps: []hostStep{listsRunning, sendEvent(platform.EventStopped, platform.ReasonShutdown), listsCrashed}},
 		"a reboot of the host":             {steps: []hostStep{listsRunning, restartAgent, listDomain(shutOff, 0), listsCrashed}},
