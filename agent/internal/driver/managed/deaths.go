@@ -23,22 +23,22 @@ func (d *Driver) watchProcesses(domains []platform.Domain) {
 	d.exits.Watch(guests)
 }
 
-func (d *Driver) findDeaths() {
-	for _, exit := range d.exits.Poll() {
-		switch {
-		case exit.WasKilledForMemory:
+func (d *Driver) findDeaths(ended []exits.Exit) {
+	for _, exit := range ended {
+		if !exit.WasKilledForMemory && !exit.HasCrashed() {
+			continue
+		}
+
+		err := d.addWork(func(ctx context.Context) { d.confirmDeath(ctx, exit) })
+		if err != nil {
 			d.reportDeath(exit)
-		case exit.HasCrashed():
-			err := d.addWork(func(ctx context.Context) { d.reportCrash(ctx, exit) })
-			if err != nil {
-				d.reportDeath(exit)
-			}
 		}
 	}
 }
 
-// reportCrash ignores a QEMU that has crashed while it ended after a migration.
-func (d *Driver) reportCrash(ctx context.Context, exit exits.Exit) {
+// confirmDeath ignores a QEMU that has ended after a migration. It may have crashed then, or the kernel has killed
+// another VM at the same time.
+func (d *Driver) confirmDeath(ctx context.Context, exit exits.Exit) {
 	_, runsElsewhere := d.findNewPlace(ctx, sighting{reference: exit.Reference})
 	if !runsElsewhere {
 		d.reportDeath(exit)

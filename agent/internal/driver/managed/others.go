@@ -34,7 +34,7 @@ type sighting struct {
 
 // Domains lists the VMs, and compares them with the last list: that shows what has come and gone.
 func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
-	d.findDeaths()
+	d.findDeaths(d.exits.Poll())
 
 	asked := time.Now()
 	domains, err := d.manager.Domains(ctx)
