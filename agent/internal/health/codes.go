@@ -100,7 +100,7 @@ var kinds = map[Code]kind{
 		remedy: "pause the cluster, and resolve what `headroom orphans` lists on each host. Then stop the agent of {host}, " +
 			"rename its directory journal to journal.damaged, start it, and resume. See 'The journal is damaged' in the troubleshooting guide"},
 	DataDiskFull: {severity: api.SeverityCritical, endDelay: 1, mayRecur: true, disablesHost: true,
-		remedy: "to find large files, run `du -xah | sort -h | tail -20` in that directory on {host}. " +
+		remedy: "to find large files, run `du -xah | sort -h | tail -20` in that directory on {host}, with --inodes for du if those are lacking. " +
 			"Delete nothing in agent.data_dir; the agent resumes by itself"},
 	StorageHung: {severity: api.SeverityCritical, endDelay: 1,
 		remedy: "check the storage and its network, for Ceph with `ceph health detail`; do not restart or migrate these VMs: they resume when it answers"},
