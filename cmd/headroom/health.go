@@ -64,7 +64,8 @@ answers, and 5 if the agent has only just started.`,
 	}
 	cmd.Flags().BoolVar(&c.onlyCritical, "critical", false, "show only critical problems")
 	cmd.Flags().StringSliceVar(&c.ignored, "ignore", nil, "leave out the problems with these `codes`")
-	cmd.Flags().BoolVar(&c.acknowledges, "acknowledge", false, "remove this host's alarms and dead VMs from the list; with an operator certificate, those of all hosts")
+	cmd.Flags().BoolVar(&c.acknowledges, "acknowledge", false,
+		"remove this host's alarms and dead VMs from the list; with an operator certificate, those of all hosts")
 	cmd.Flags().BoolVar(&c.sendsTest, "test-notification", false, "send a test message from every host; the exit code is 1 unless all are sent")
 	c.silence.addTo(cmd)
 	return cmd
