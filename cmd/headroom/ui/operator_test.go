@@ -58,6 +58,15 @@ func awaitRest(t *testing.T, c *simcluster.Cluster, migrations int) {
 	})
 }
 
+// awaitArrival waits until hv1 has noted the arrival of web1 in its metadata. Until then, it refuses to change its rules.
+func awaitArrival(t *testing.T, c *simcluster.Cluster) {
+	t.Helper()
+	waitFor(t, "web1 has arrived", func() bool {
+		vms, err := c.Hosts[0].Client.VMs(t.Context())
+		return err == nil && len(vms) == 1 && vms[0].LastMoved != nil
+	})
+}
+
 func serveOperator(t *testing.T, c *simcluster.Cluster, o mesh.Operator) (base, link string) {
 	t.Helper()
 	path, err := c.IssueOperator(o)
@@ -81,7 +90,8 @@ type operatorTab struct {
 func (tab operatorTab) do(steps ...chromedp.Action[chromedp.Void]) {
 	tab.t.Helper()
 	if err := tab.browser.Do(steps...); err != nil {
-		tab.t.Fatal(err)
+		page, _ := chromedp.Run(tab.browser, chromedp.Evaluate[string]("location.href + ' ' + document.body.innerText"))
+		tab.t.Fatalf("%v; the page is %.2000s", err, page)
 	}
 }
 
@@ -109,7 +119,12 @@ func (tab operatorTab) runAction(page, action string, fields map[string]string) 
 		return err == nil && found
 	})
 	tab.photograph(action + "-page")
-	tab.do(chromedp.Click(button), chromedp.WaitVisible("form.ask"))
+
+	// The page replaces its content every few seconds, so a mouse could miss the button between finding it and clicking.
+	if _, err := chromedp.Run(tab.browser, chromedp.Evaluate[bool]("document.querySelector('"+button+"').click(), true")); err != nil {
+		tab.t.Fatal(err)
+	}
+	tab.do(chromedp.WaitVisible("form.ask"))
 	tab.confirm(action, fields)
 }
 
@@ -145,6 +160,7 @@ func TestOperatorInBrowser(t *testing.T) {
 	tab.runAction("/room", "release", nil)
 	tab.runAction("/", "approve", nil)
 	awaitRest(t, c, 1)
+	awaitArrival(t, c)
 	tab.runAction("/hosts/hv1/vms/web1", "remove-rule", nil)
 	db, _ := simulated.ExampleVM(1, 1)
 	c.World.SetDirtyRate(db.ID, 1e12)
