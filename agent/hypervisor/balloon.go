@@ -42,20 +42,10 @@ func (d *Libvirt) Memory(ctx context.Context) (map[string]MemoryStats, error) {
 }
 
 // readBalloon returns nil for a domain that is shut off.
-func readBalloon(x *libvirt.Domain) (balloon *libvirt.DomainStatsBalloon, err error) {
-	c, err := x.DomainGetConnect()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _, _ = c.Close() }() // it only drops this reference
-
-	stats, err := c.GetAllDomainStats([]*libvirt.Domain{x}, libvirt.DOMAIN_STATS_BALLOON,
+func readBalloon(x *libvirt.Domain) (*libvirt.DomainStatsBalloon, error) {
+	stats, err := readDomainStats(x, libvirt.DOMAIN_STATS_BALLOON,
 		libvirt.CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE|libvirt.CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT)
-	for i := range stats {
-		balloon = stats[i].Balloon
-		_ = stats[i].Domain.Free() // fails only for a domain that is not one
-	}
-	return balloon, err
+	return stats.Balloon, err
 }
 
 // parseBalloon converts libvirt's figures, which are in KiB. It reports false if they are missing or stale.

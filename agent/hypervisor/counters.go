@@ -123,6 +123,25 @@ func (d *Libvirt) askMonitor(id string, x *libvirt.Domain, kinds counterKinds) (
 	return guest, err
 }
 
+// readDomainStats returns the statistics of one domain, without a reference to it. They are empty if the flags leave it out.
+func readDomainStats(x *libvirt.Domain, types libvirt.DomainStatsTypes, flags libvirt.ConnectGetAllDomainStatsFlags) (libvirt.DomainStats, error) {
+	c, err := x.DomainGetConnect()
+	if err != nil {
+		return libvirt.DomainStats{}, err
+	}
+	defer func() { _, _ = c.Close() }() // it only drops this reference
+
+	all, err := c.GetAllDomainStats([]*libvirt.Domain{x}, types, flags)
+	if len(all) == 0 {
+		return libvirt.DomainStats{}, err
+	}
+
+	stats := all[0]
+	_ = stats.Domain.Free() // fails only for a domain that is not one
+	stats.Domain = nil
+	return stats, err
+}
+
 // isStalled reports whether a command to the QEMU of a listed VM would hang, as far as the kernel tells.
 func (d *Libvirt) isStalled(ctx context.Context, id string) bool {
 	return d.mainLoops.IsStalled(ctx, d.seen.recallPID(id))

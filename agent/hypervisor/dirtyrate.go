@@ -100,21 +100,9 @@ func hasDirtyRing(x *libvirtxml.Domain) bool {
 }
 
 func readDirtyRate(dom *libvirt.Domain) (libvirt.DomainStatsDirtyRate, error) {
-	c, err := dom.DomainGetConnect()
-	if err != nil {
+	stats, err := readDomainStats(dom, libvirt.DOMAIN_STATS_DIRTYRATE, 0)
+	if stats.DirtyRate == nil {
 		return libvirt.DomainStatsDirtyRate{}, err
 	}
-	defer func() { _, _ = c.Close() }() // drops only this reference
-	all, err := c.GetAllDomainStats([]*libvirt.Domain{dom}, libvirt.DOMAIN_STATS_DIRTYRATE, 0)
-	if err != nil {
-		return libvirt.DomainStatsDirtyRate{}, err
-	}
-	var out libvirt.DomainStatsDirtyRate
-	for i := range all {
-		if all[i].DirtyRate != nil {
-			out = *all[i].DirtyRate
-		}
-		_ = all[i].Domain.Free() // fails only for a domain that is not one
-	}
-	return out, nil
+	return *stats.DirtyRate, err
 }
