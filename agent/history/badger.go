@@ -295,7 +295,7 @@ func (db *database) close() error {
 	db.compacting.Lock()
 	defer db.compacting.Unlock()
 	if db.options.access == readOnly || db.isWaiting.Load() {
-		defer db.unlock()
+		defer db.unlockDirectory()
 		return classifyError(db.DB.Close())
 	}
 	if err := checkFree(db.dir, 3*db.options.memTable); errors.Is(err, ErrDiskFull) {
@@ -304,7 +304,7 @@ func (db *database) close() error {
 	if err := unix.Faccessat(unix.AT_FDCWD, db.dir, unix.W_OK, unix.AT_EACCESS); err != nil { // deleted, or read-only
 		return errors.Join(fmt.Errorf("close %s: %w", db.dir, err), classifyError(db.Sync()))
 	}
-	defer db.unlock()
+	defer db.unlockDirectory()
 	return classifyError(db.DB.Close())
 }
 

@@ -41,7 +41,7 @@ func openWaiting(dir string, tune databaseOptions, log *slog.Logger) (*database,
 
 	db.DB, err = openReader(dir, tune, log)
 	if err != nil {
-		db.unlock()
+		db.unlockDirectory()
 		// Only an attempt with free space may decide that the database is damaged.
 		return nil, errors.Join(cmp.Or(checkFree(dir, tune.freeToOpen()), ErrDiskFull), err)
 	}
@@ -137,12 +137,12 @@ func (db *database) endWaiting() error {
 	case time.Since(db.reopenedAt) < reopenInterval:
 		return db.reopenErr
 	}
-	db.reopenedAt, db.reopenErr = time.Now(), db.reopen()
+	db.reopenedAt, db.reopenErr = time.Now(), db.reopenForWriting()
 	return db.reopenErr
 }
 
-// reopen replaces the reader. The caller holds compacting.
-func (db *database) reopen() error {
+// reopenForWriting replaces the reader. The caller holds compacting.
+func (db *database) reopenForWriting() error {
 	db.replacing.Lock()
 	defer db.replacing.Unlock()
 	if err := errors.Join(os.MkdirAll(db.dir, 0o700), removeEmptyLogs(db.dir)); err != nil {
@@ -177,7 +177,7 @@ func (db *database) writeProcessID() {
 	_ = durable.WriteFile(path, fmt.Appendln(nil, os.Getpid()), durable.Options{Mode: 0o600})
 }
 
-func (db *database) unlock() {
+func (db *database) unlockDirectory() {
 	if db.lock != nil {
 		_ = db.lock.Close() // nothing was written to it
 	}

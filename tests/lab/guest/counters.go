@@ -14,7 +14,7 @@ import (
 // operationTotals sums the operations of all loads.
 type operationTotals struct{ count, nanoseconds atomic.Uint64 }
 
-func (t *operationTotals) add(took time.Duration) {
+func (t *operationTotals) addOperation(took time.Duration) {
 	t.count.Add(1)
 	t.nanoseconds.Add(uint64(took))
 }

@@ -115,7 +115,7 @@ func startLoad(load wire.Load, workers []worker, totals *operationTotals) *runni
 			for due := range queue {
 				begun := time.Now()
 				err := w.operate()
-				totals.add(time.Since(begun))
+				totals.addOperation(time.Since(begun))
 				if load.IsTimed {
 					r.record(time.Since(due), err)
 				}

@@ -33,7 +33,7 @@ func (w *inspection) needTrust(kind finding.Kind, description, content string) {
 // needTrustIn is needTrust for a finding whose description and content would be the same in another element.
 func (w *inspection) needTrustIn(n *node, kind finding.Kind, description, content string) {
 	doubt := Doubt{Finding: safety.NewFinding(kind, description, content), IsAboutTrust: true}
-	doubt.Finding.Element = n.element()
+	doubt.Finding.Element = n.findElement()
 	w.appendDoubt(doubt)
 }
 

@@ -159,7 +159,7 @@ func (w *inspection) blockLive(why string) { w.LiveBlocker = cmp.Or(w.LiveBlocke
 func (w *inspection) claim(kind Kind, value string, n *node) {
 	claim := Claim{Kind: kind, Value: value, Place: n.place()}
 	if kind.IsHostFile() && len(claim.Place) == maxPlace { // a destination derives the element from it
-		claim.Place = n.element()
+		claim.Place = n.findElement()
 	}
 
 	switch {

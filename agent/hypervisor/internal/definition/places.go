@@ -23,8 +23,8 @@ func FindElement(place string) string {
 	return element
 }
 
-// element is FindElement for a node. Unlike its place, that is not cut off in a long chain of images.
-func (n *node) element() string {
+// findElement is FindElement for a node. Unlike its place, that is not cut off in a long chain of images.
+func (n *node) findElement() string {
 	var names []string
 	for p := n; p.parent != nil && p.name != "domain"; p = p.parent {
 		names = append(names, p.name)

@@ -53,7 +53,7 @@ func findKillCounters(root string, pid int) (counters []killCounter) {
 // rereadKillCounters leaves out the cgroups that are gone.
 func rereadKillCounters(earlier []killCounter) (current []killCounter) {
 	for _, before := range earlier {
-		after, ok := before.reread()
+		after, ok := before.rereadSameCounter()
 		if ok {
 			current = append(current, after)
 		}
@@ -64,7 +64,7 @@ func rereadKillCounters(earlier []killCounter) (current []killCounter) {
 // hasCountedKill reports whether the narrowest counter that still exists has risen.
 func hasCountedKill(earlier []killCounter) bool {
 	for _, before := range earlier {
-		after, ok := before.reread()
+		after, ok := before.rereadSameCounter()
 		if ok {
 			return after.kills > before.kills
 		}
@@ -72,7 +72,7 @@ func hasCountedKill(earlier []killCounter) bool {
 	return false
 }
 
-func (c killCounter) reread() (killCounter, bool) {
+func (c killCounter) rereadSameCounter() (killCounter, bool) {
 	next, ok := readKillCounter(c.path)
 	return next, ok && (c.file == nil || os.SameFile(c.file, next.file))
 }

@@ -92,7 +92,7 @@ func (f *Findings) newRecords(request api.AcceptRequest, report Report) ([]Recor
 		return newElementRecords(named)
 	case len(known) > 0:
 		return nil, newOtherGuestError(id, known[0].Guest)
-	case exists && existing.names(request.Guest):
+	case exists && existing.namesGuest(request.Guest):
 		return []Record{existing}, nil
 	case exists:
 		return nil, fmt.Errorf("%w: %s is accepted for %s: name that guest, or remove its acceptance first", api.ErrInvalid, id, existing.Guest)
@@ -148,7 +148,7 @@ func (f *Findings) Remove(request api.AcceptRequest, report Report) (api.Accepta
 		coversGuest := slices.ContainsFunc(known, func(k Finding) bool { return k.isOf(request.Guest) && record.Covers(k) })
 
 		switch {
-		case hasID && record.names(request.Guest), coversGuest && (hasID || record.BaseID == ""):
+		case hasID && record.namesGuest(request.Guest), coversGuest && (hasID || record.BaseID == ""):
 			removed = append(removed, record)
 		case hasID:
 			err = newOtherGuestError(id, record.Guest)

@@ -79,8 +79,8 @@ func (r Record) IsFor(guestID planner.VMID, guest string) bool {
 	return r.Guest == guest || r.Guest == string(guestID)
 }
 
-// names reports whether an operator's word is the stored name or UUID of the guest.
-func (r Record) names(guest string) bool {
+// namesGuest reports whether an operator's word is the stored name or UUID of the guest.
+func (r Record) namesGuest(guest string) bool {
 	return guest != "" && (r.Guest == guest || r.GuestID == guest)
 }
 
