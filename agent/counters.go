@@ -7,7 +7,6 @@ import (
 	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/resource"
-	"headroom/agent/platform"
 )
 
 // troublePressure is the share of time that the host's tasks must wait for memory or I/O for its VMs to be watched closely.
@@ -23,9 +22,7 @@ func (a *Agent) readCounters(ctx context.Context, inv *inventory) {
 	}
 
 	inv.memory, _ = a.driver.Memory(ctx)
-	if meter, ok := a.driver.(platform.DiskMeter); ok {
-		inv.disks, _ = meter.DiskStats(ctx)
-	}
+	inv.disks, _ = a.driver.DiskStats(ctx)
 	if finder, ok := a.driver.(driver.CounterGapFinder); ok {
 		inv.counterGaps = finder.FindCounterGaps(inv.domains)
 	}

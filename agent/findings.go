@@ -36,8 +36,5 @@ func (a *Agent) listRunningDomains() (domains []platform.Domain, err error) {
 }
 
 func (a *Agent) listOfflineDomains(ctx context.Context) ([]platform.Domain, error) {
-	if a.offline.Lister == nil {
-		return nil, nil
-	}
-	return a.offline.Lister.ListOffline(ctx, "")
+	return a.driver.ListOffline(ctx, "")
 }

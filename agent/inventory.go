@@ -155,9 +155,7 @@ func (a *Agent) requestInventory() {
 
 // requestUncachedInventory asks for an inventory that rests on the platform's current list of guests.
 func (a *Agent) requestUncachedInventory() {
-	if lister, ok := a.driver.(driver.CachingLister); ok {
-		lister.ForgetDomains()
-	}
+	a.driver.ForgetDomains()
 	a.requestInventory()
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 
+	"headroom/agent/host"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -40,6 +41,8 @@ func (a *Agent) fitToManager(l planner.Learned) planner.Learned {
 type speedReader interface {
 	FindNetworkSpeed(netip.Prefix) float64
 }
+
+var _ speedReader = (*host.Reader)(nil)
 
 // findLinkSpeed returns the bytes/s of the port that connects this agent to the others, which carries libvirt's
 // migrations; 0 if it is unknown.

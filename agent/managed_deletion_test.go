@@ -17,7 +17,7 @@ func (n *fakeManagerNode) IsDeleted(context.Context, driver.EndedGuest) (isDelet
 func TestManagerIsAskedAboutAGuestThatHasEnded(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 		expect := func(when string, want bool, wantErr error) {
-			got, err := f.hosts[0].agent.driver.(driver.DeletionFinder).FindDeletion(t.Context(), web)
+			got, err := f.hosts[0].agent.driver.FindDeletion(t.Context(), web)
 			if !errors.Is(err, wantErr) || got.IsDeleted != want || got.WasTransient {
 				t.Errorf("%s: %+v, %v", when, got, err)
 			}

@@ -18,6 +18,7 @@ import (
 	"headroom/agent/history/historytest"
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/internal/counters"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
@@ -89,6 +90,14 @@ func (n *fakeManagerNode) ForgetDomains()                                       
 func (n *fakeManagerNode) Compare(*planner.Need) []string                       { return nil }
 func (n *fakeManagerNode) CheckMigration(context.Context, string, string) error { return nil }
 func (n *fakeManagerNode) Connected() (bool, error)                             { return true, nil }
+
+func (n *fakeManagerNode) Counters() managed.Counters { return managed.Counters{Gaps: map[string]counters.Gap{}} }
+
+func (n *fakeManagerNode) ListTasks(context.Context) ([]driver.Task, error) { return nil, nil }
+
+func (n *fakeManagerNode) StoragePools(ctx context.Context) ([]platform.StoragePool, error) {
+	return n.Driver.StoragePools(ctx)
+}
 
 func (n *fakeManagerNode) HostInfo(context.Context) (info platform.HostInfo, _ error) {
 	n.m.change(func() { info = n.m.info[n.name] })

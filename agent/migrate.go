@@ -134,10 +134,7 @@ func (a *Agent) lookupGuest(ctx context.Context, vm *planner.VM) (platform.Domai
 		dom, ok, err := a.driver.Lookup(ctx, string(vm.ID))
 		return dom, ok && dom.IsContainer() == vm.IsContainer(), err
 	}
-	if a.offline.Lister == nil {
-		return platform.Domain{}, false, errors.ErrUnsupported
-	}
-	guests, err := a.offline.Lister.ListOffline(ctx, string(vm.ID))
+	guests, err := a.driver.ListOffline(ctx, string(vm.ID))
 	for _, guest := range guests {
 		if guest.ID == string(vm.ID) {
 			return guest, true, err
@@ -148,9 +145,8 @@ func (a *Agent) lookupGuest(ctx context.Context, vm *planner.VM) (platform.Domai
 
 // newOfflineService connects package offline to the driver and the cluster.
 func (a *Agent) newOfflineService() *offline.Service {
-	lister, _ := a.driver.(driver.OfflineLister)
 	return &offline.Service{
-		Lister: lister,
+		Lister: a.driver,
 		Describe: func(dom *platform.Domain) planner.VM {
 			return a.newPlannerVM(&vms.VM{Domain: *dom, WhyUnmeasured: "only running guests are measured"})
 		},

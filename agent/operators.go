@@ -12,6 +12,8 @@ type operatorMesh interface {
 	HandleOperators(fn mesh.OperatorHandler)
 }
 
+var _ operatorMesh = (*mesh.Mesh)(nil)
+
 // serveOperators answers operators on other machines until the mesh closes. They have a server of
 // their own, so that they use none of the event streams of the local socket.
 func (a *Agent) serveOperators(metrics http.Handler) {

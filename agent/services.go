@@ -58,11 +58,10 @@ func (a *Agent) openServices() (err error) {
 		ReadDefinition: a.readDefinition,
 		WakeHost:       func(ctx context.Context, id planner.HostID) error { return a.power.WakeForPlace(ctx, id) },
 	})
-	deletions, _ := a.driver.(driver.DeletionFinder)
 	a.returner, err = returns.Open(returns.Options{
 		ID: a.opts.ID, Name: a.opts.Name, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
-		Notifier: notifier{a}, Deletions: deletions, ListOffline: a.listOfflineGuests, StartMigration: a.startProbedMigration,
+		Notifier: notifier{a}, Deletions: a.driver, ListOffline: a.listOfflineGuests, StartMigration: a.startProbedMigration,
 	})
 	if err != nil {
 		return err
@@ -162,13 +161,12 @@ func (a *Agent) readDefinition(xml string, more []api.Rule) (planner.VM, error) 
 	return a.newPlannerVM(&vms.VM{Domain: dom}), nil
 }
 
-// findPoolSpace returns what the disks of another host's VM would take here, if the platform can tell.
+// findPoolSpace returns what the disks of another host's VM would take here.
 func (a *Agent) findPoolSpace(ctx context.Context, need planner.Need) (pools []room.PoolSpace, err error) {
-	reporter, ok := a.driver.(driver.SpaceReporter)
-	if !ok || !slices.ContainsFunc(need.Disks, func(d planner.Disk) bool { return d.Image != nil || d.File != nil }) {
+	if !slices.ContainsFunc(need.Disks, func(d planner.Disk) bool { return d.Image != nil || d.File != nil }) {
 		return nil, nil
 	}
-	reported, err := reporter.PoolSpace(ctx, need)
+	reported, err := a.driver.PoolSpace(ctx, need)
 	for _, pool := range reported {
 		pools = append(pools, room.PoolSpace(pool))
 	}

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"headroom/agent/internal/cluster/cephstate"
-	"headroom/agent/internal/driver"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power/machine"
 )
@@ -11,13 +10,10 @@ import (
 func (a *Agent) newShutdownJudge() *shutdown.Judge {
 	options := shutdown.Options{
 		View: a.currentView, HostInfo: a.hostInfo, ListLivePeers: a.hosts.ListLivePeers, Mesh: a.opts.Mesh, OwnAdmission: a.findAdmission,
-		IdentifyHost: cephstate.IdentifyThisHost, ProbeCeph: cephstate.Probe,
+		IdentifyHost: cephstate.IdentifyThisHost, ProbeCeph: cephstate.Probe, ListTasks: a.driver.ListTasks,
 	}
 	if provider, ok := a.driver.(cephstate.Provider); ok && provider.CephSource() != nil {
 		options.CephSources = append(options.CephSources, provider.CephSource())
-	}
-	if lister, ok := a.driver.(driver.TaskLister); ok {
-		options.ListTasks = lister.ListTasks
 	}
 	if host, isReal := a.opts.Switch.(*machine.Machine); isReal {
 		options.ListServers = host.ListStorageServers

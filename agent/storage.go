@@ -8,7 +8,6 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/storagespace"
-	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
 )
@@ -23,10 +22,6 @@ const (
 
 // watchStorage reads the storage pools until ctx ends. Dead storage delays only this goroutine.
 func (a *Agent) watchStorage(ctx context.Context) {
-	meter, ok := a.driver.(platform.StorageMeter)
-	if !ok {
-		return
-	}
 	defer a.storage.Save()
 	interval := min(max(storageRounds*a.config().Planner.Round.Duration, minStorageInterval), maxStorageInterval)
 	wasFailing := false
@@ -35,7 +30,7 @@ func (a *Agent) watchStorage(ctx context.Context) {
 			continue
 		}
 		pause = interval
-		pools, err := meter.StoragePools(ctx)
+		pools, err := a.driver.StoragePools(ctx)
 		if err != nil && !wasFailing && ctx.Err() == nil {
 			a.log.Warn("cannot read the storage pools; retrying", "err", err)
 		}

@@ -147,6 +147,9 @@ func (s *bufferedStream) Close() error {
 	return s.Conn.Close()
 }
 
+// The tunnel finds this method by type assertion.
+var _ interface{ DiscardUnsent() error } = (*bufferedStream)(nil)
+
 // DiscardUnsent resets the connection if the other host has yet to receive some data. After Close, the kernel would
 // still deliver it.
 func (s *bufferedStream) DiscardUnsent() error {

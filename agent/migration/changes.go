@@ -106,6 +106,8 @@ type pauseRestorer interface {
 	RestorePause(ctx context.Context, id string) error
 }
 
+var _ pauseRestorer = (*hypervisor.Libvirt)(nil)
+
 // restorePause suspends such a VM again. That must follow the decision to abort: before it, the protocol would take the
 // VM for one that has not run since the switchover, and might prefer an outdated copy.
 func (m *Manager) restorePause(ctx context.Context, record negotiate.SourceRecord) {

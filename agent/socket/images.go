@@ -11,12 +11,9 @@ import (
 	"headroom/agent/internal/driver"
 )
 
-// cleanerProvider is a Mover that asks the other hosts before it deletes an image.
-type cleanerProvider interface{ ImageCleaner() driver.ImageCleaner }
-
 // findCleaner returns nil for a Mover that a program has supplied with its own Keeper.
 func (s *Source) findCleaner() driver.ImageCleaner {
-	if provider, ok := s.opts.Mover.(cleanerProvider); ok {
+	if provider, ok := s.opts.Mover.(driver.CleanerProvider); ok {
 		return provider.ImageCleaner()
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"headroom/agent/internal/capacity/failover"
 	"headroom/agent/internal/capacityapi"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/guestfindings"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/maintenance/drain"
@@ -51,6 +52,12 @@ type Mover interface {
 	CheckIncoming(ctx context.Context, p negotiate.PrepareCheck) error
 	Override(ctx context.Context, vm negotiate.VMID, a migration.Action, by, evidence string) error
 }
+
+// Mover is released and cannot grow, so Source finds these parts of a driver by type assertion.
+var (
+	_ driver.Canceller      = driver.Driver(nil)
+	_ driver.DeletionFinder = driver.Driver(nil)
+)
 
 // Reader tells about a way to read counters: bpf.Sampler, bpf.Links.
 type Reader interface {

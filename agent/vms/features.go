@@ -44,6 +44,8 @@ type featureSampler interface {
 	Exits(id string) (bpf.Exits, error)
 }
 
+var _ featureSampler = (*bpf.Sampler)(nil)
+
 // featureReadings is the features' counters of one VM at one sample; nil: not known.
 type featureReadings struct {
 	at      time.Duration

@@ -26,12 +26,19 @@ import (
 )
 
 // Driver is a platform as the agent sees it. All methods may be called from any goroutine.
+// What only some drivers offer is in optional.go.
 type Driver interface {
 	Traits() Traits
 	// Run works until ctx ends. It first takes up the moves that are in the journal.
 	Run(ctx context.Context) error
 
 	Inventory
+	CachingLister
+	OfflineLister
+	DeletionFinder
+	TaskLister
+	platform.DiskMeter
+	platform.StorageMeter
 	// Memory returns what the guests report, as far as they do.
 	Memory(ctx context.Context) (map[string]platform.MemoryStats, error)
 	// DirtyRate measures how fast a VM writes to its memory, in bytes/s.
@@ -43,6 +50,9 @@ type Driver interface {
 	// CheckAccess returns why this host does not reach the VM's network storage, and what cannot be checked of its
 	// storage and networks.
 	CheckAccess(ctx context.Context, need planner.Need, depth safety.Depth) safety.Verdict
+	// PoolSpace returns one entry for each pool to which disks of another host's VM would be copied. The error says
+	// why they cannot be, apart from space.
+	PoolSpace(ctx context.Context, need planner.Need) ([]PoolSpace, error)
 
 	Mover
 }
@@ -58,12 +68,27 @@ type Inventory interface {
 	HostInfo(ctx context.Context) (platform.HostInfo, error)
 }
 
+// CachingLister answers an inventory from a cache.
+type CachingLister interface {
+	// ForgetDomains makes the next calls of Domains and HostInfo ask the platform for its guests. It does not wait.
+	ForgetDomains()
+}
+
+// OfflineLister lists the guests that do not run.
+type OfflineLister interface {
+	// ListOffline returns the shut-off VMs and containers of this host, and its templates.
+	// If nameOrID is not empty, only the guests that match it are described.
+	// It queries the platform, so it is called for an operator's command and not periodically.
+	ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error)
+}
+
 // Mover moves VMs away, and keeps the leases of those that come. It reports by Agent.Notify.
 type Mover interface {
 	// Guard returns what keeps a VM from running on two hosts. With NoGuard it says why.
 	Guard(dom *platform.Domain) (negotiate.Guard, string)
 	// Start returns when the move is in the journal.
 	Start(ctx context.Context, m Migration) error
+	Canceller
 	Snapshot() migration.Snapshot
 	// AwaitLeases returns when Snapshot has all leases that were asked for before.
 	AwaitLeases(ctx context.Context) error
@@ -76,6 +101,14 @@ type Mover interface {
 	Override(ctx context.Context, vm planner.VMID, a migration.Action, by, evidence string) error
 }
 
+// Canceller cancels an outgoing migration.
+type Canceller interface {
+	// Cancel asks to stop the migration of a VM on behalf of an operator, and does not wait for its end.
+	// The migration may still succeed. Otherwise its last migration.Update has Cancelled set.
+	// The error is migration.ErrNothingOpen, or says why cancelling is not safe.
+	Cancel(ctx context.Context, vm planner.VMID, operator string) error
+}
+
 // NoGuard is shown for a VM that nothing would keep from running on two hosts. The planner does not move it.
 const NoGuard negotiate.Guard = "none"
 
@@ -84,7 +117,6 @@ type Migration struct {
 	Domain platform.Domain
 	To     []planner.HostID
 	Need   negotiate.Need
-	// Method is planner.MethodLive unless the driver is an OfflineLister.
 	Method planner.Method
 	Limits planner.CopyLimits
 	// Pace limits the speed of its copy.
@@ -97,6 +129,25 @@ type Migration struct {
 	DeletesSource bool
 	// Operator is who ordered it; empty: the planner.
 	Operator string
+}
+
+// MethodOf returns how a container or a shut-off guest migrates.
+func MethodOf(guest *platform.Domain) planner.Method {
+	if guest.State.Live() {
+		return planner.MethodRestart
+	}
+	return planner.MethodOffline
+}
+
+// PoolSpace is what one VM would take of a pool, in bytes.
+type PoolSpace struct {
+	// Key is the same for the pools of a host that share their space. Path names the pool for an operator.
+	Key, Path string
+	Needed    int64
+	// Shared is the part of Needed for read-only files, by path. VMs that have the same file need it once.
+	Shared map[string]int64
+	// Usable is the free space without the reserve, and without what other VMs with a lease will still take.
+	Usable int64
 }
 
 // Traits say what a platform is and what it cannot do. They do not change while the agent runs.

@@ -16,7 +16,7 @@ const maxEndedGuests = 4320
 // ErrNotEnded is the answer of a DeletionFinder about a guest that is not among its EndedGuests.
 var ErrNotEnded = fmt.Errorf("%w: the agent has not seen a guest with this ID end", api.ErrNotFound)
 
-// DeletionFinder is a Driver that can tell a deleted guest from a lost one.
+// DeletionFinder tells a deleted guest from a lost one.
 type DeletionFinder interface {
 	// FindDeletion needs evidence of a deletion: that the guest is in no list is not enough.
 	FindDeletion(ctx context.Context, id string) (api.GuestDeletion, error)

@@ -7,23 +7,15 @@ import (
 	"headroom/agent/internal/counters"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
-	"headroom/planner"
 )
 
-// OfflineLister is a Driver that can migrate shut-off guests.
-type OfflineLister interface {
-	// ListOffline returns the shut-off VMs and containers of this host, and its templates.
-	// If nameOrID is not empty, only the guests that match it are described.
-	// It queries the platform, so it is called for an operator's command and not periodically.
-	ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error)
-}
+// The agent finds these interfaces, and DefinitionComparer and Evacuator, by type assertion. So that a renamed method
+// does not switch a feature off, each driver that has one says so: var _ driver.SelectiveMeter = (*Driver)(nil).
 
-// MethodOf returns how a container or a shut-off guest migrates.
-func MethodOf(guest *platform.Domain) planner.Method {
-	if guest.State.Live() {
-		return planner.MethodRestart
-	}
-	return planner.MethodOffline
+// CleanerProvider is a Driver that asks the other hosts before it deletes an image.
+type CleanerProvider interface {
+	// ImageCleaner may return nil.
+	ImageCleaner() ImageCleaner
 }
 
 // ImageCleaner lists and deletes the disk images that migrations leave behind.
@@ -33,24 +25,10 @@ type ImageCleaner interface {
 	DeleteImage(ctx context.Context, path string, force bool) error
 }
 
-// Canceller is a Driver that can cancel an outgoing migration.
-type Canceller interface {
-	// Cancel asks to stop the migration of a VM on behalf of an operator, and does not wait for its end.
-	// The migration may still succeed. Otherwise its last migration.Update has Cancelled set.
-	// The error is migration.ErrNothingOpen, or says why cancelling is not safe.
-	Cancel(ctx context.Context, vm planner.VMID, operator string) error
-}
-
 // MigrationChecker is a Driver whose live migrations have prerequisites on the host.
 type MigrationChecker interface {
 	// CheckMigrations returns why no running VM can leave or arrive. It does not wait.
 	CheckMigrations() error
-}
-
-// CachingLister is a Driver that answers an inventory from a cache.
-type CachingLister interface {
-	// ForgetDomains makes the next calls of Domains and HostInfo ask the platform for its guests. It does not wait.
-	ForgetDomains()
 }
 
 // SelectiveMeter is a Driver that can read the counters of single VMs.
@@ -69,22 +47,4 @@ type CounterGapFinder interface {
 type ProtectionReporter interface {
 	// ListProtectionGaps returns what the guests of this host lack. It does not wait.
 	ListProtectionGaps() []safety.Gap
-}
-
-// SpaceReporter is a Driver that knows the space in this host's storage pools.
-type SpaceReporter interface {
-	// PoolSpace returns one entry for each pool to which disks of another host's VM would be copied. The error says
-	// why they cannot be, apart from space.
-	PoolSpace(ctx context.Context, need planner.Need) ([]PoolSpace, error)
-}
-
-// PoolSpace is what one VM would take of a pool, in bytes.
-type PoolSpace struct {
-	// Key is the same for the pools of a host that share their space. Path names the pool for an operator.
-	Key, Path string
-	Needed    int64
-	// Shared is the part of Needed for read-only files, by path. VMs that have the same file need it once.
-	Shared map[string]int64
-	// Usable is the free space without the reserve, and without what other VMs with a lease will still take.
-	Usable int64
 }

@@ -12,7 +12,7 @@ type Task struct {
 	NeedsOnlyQuorum bool
 }
 
-// TaskLister is a Driver that knows the running tasks. It asks the platform at each call.
+// TaskLister lists the running tasks. It asks the platform at each call.
 type TaskLister interface {
 	ListTasks(ctx context.Context) ([]Task, error)
 }

@@ -67,7 +67,7 @@ func parseMetrics(text string) map[string]metrics {
 	return all
 }
 
-// Counters implements managed.Meter.
+// Counters implements managed.Manager.
 func (m *Manager) Counters() managed.Counters { return m.counters.Last() }
 
 func (m *Manager) fetchCounters(ctx context.Context) (managed.Counters, error) {

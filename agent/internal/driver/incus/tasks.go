@@ -10,8 +10,6 @@ import (
 	"headroom/agent/internal/driver"
 )
 
-var _ driver.TaskLister = (*Manager)(nil)
-
 // ListTasks implements driver.TaskLister.
 func (m *Manager) ListTasks(ctx context.Context) ([]driver.Task, error) {
 	c, err := m.readCluster(ctx)

@@ -23,6 +23,8 @@ func (d *Driver) openCleanup(storage cleanup.Storage) (err error) {
 	return err
 }
 
+var _ driver.CleanerProvider = (*Driver)(nil)
+
 // ImageCleaner returns nil if no files migrate.
 func (d *Driver) ImageCleaner() driver.ImageCleaner {
 	if d.cleanup == nil {

@@ -11,8 +11,6 @@ import (
 	"headroom/planner/negotiate"
 )
 
-var _ driver.DeletionFinder = (*Driver)(nil)
-
 // trackShutdowns notes why VMs have stopped. libvirt forgets that together with the definition.
 func (d *Driver) trackShutdowns(ev platform.Event) {
 	switch ev.Kind {

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/counters"
+	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -60,7 +61,12 @@ type poller interface {
 	ForgetDomains()
 }
 
-var _ poller = (*hypervisor.Libvirt)(nil)
+var (
+	_ poller                = (*hypervisor.Libvirt)(nil)
+	_ counters.Source       = (*hypervisor.Libvirt)(nil)
+	_ platform.DiskMeter    = (*hypervisor.Libvirt)(nil)
+	_ driver.SelectiveMeter = (*Driver)(nil)
+)
 
 // CounterSource implements driver.SelectiveMeter.
 func (d *Driver) CounterSource() counters.Source {

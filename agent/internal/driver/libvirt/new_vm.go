@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"headroom/agent/hypervisor"
+	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -12,6 +14,11 @@ import (
 type diskFinder interface {
 	HasDisk(context.Context, platform.Disk) bool
 }
+
+var (
+	_ diskFinder                = (*hypervisor.Libvirt)(nil)
+	_ driver.DefinitionComparer = (*Driver)(nil)
+)
 
 // CompareDefinition returns what a VM that does not run yet would lack here.
 func (d *Driver) CompareDefinition(ctx context.Context, need planner.Need) (problems, missingDisks []string) {

@@ -5,7 +5,13 @@ import (
 	"errors"
 	"time"
 
+	"headroom/agent/hypervisor"
 	"headroom/agent/internal/sharedstorage"
+)
+
+var (
+	_ sharedstorage.CephProber = (*Driver)(nil)
+	_ sharedstorage.CephProber = (*hypervisor.Libvirt)(nil)
 )
 
 // ProbeCephPool implements sharedstorage.CephProber.

@@ -26,7 +26,11 @@ type fileHost interface {
 	cleanup.Storage
 }
 
-var _ fileHost = (*hypervisor.Libvirt)(nil)
+var (
+	_ fileHost              = (*hypervisor.Libvirt)(nil)
+	_ transfer.Pools        = (*hypervisor.Libvirt)(nil)
+	_ platform.StorageMeter = (*hypervisor.Libvirt)(nil)
+)
 
 // openStorage opens as much of the parts that move files as the hypervisor supports. The Manager does not exist yet.
 func (d *Driver) openStorage(hv images.Hypervisor) (err error) {

@@ -16,8 +16,6 @@ import (
 	"headroom/agent/platform"
 )
 
-var _ driver.TaskLister = (*Driver)(nil)
-
 // imageTools also work on disks that are on the network, or that no VM has yet. The kernel cuts names to 15 bytes.
 var imageTools = []string{
 	"qemu-img", "rbd", "libvirt_iohelpe", "virt-clone", "virt-v2v", "virt-builder", "virt-customize", "virt-resize",

@@ -115,6 +115,8 @@ func (d *Driver) CheckAccess(ctx context.Context, need planner.Need, depth safet
 	return verdict
 }
 
+var _ driver.ProtectionReporter = (*Driver)(nil)
+
 // ListProtectionGaps implements driver.ProtectionReporter.
 func (d *Driver) ListProtectionGaps() []safety.Gap {
 	if reporter, ok := d.manager.(driver.ProtectionReporter); ok {

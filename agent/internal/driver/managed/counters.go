@@ -18,31 +18,21 @@ type Counters = counters.Readings
 // NewCounters returns empty Counters.
 func NewCounters() Counters { return counters.NewReadings() }
 
-// Meter is a Manager that reads its VMs' counters in the background.
-type Meter interface {
-	// Counters returns the last valid ones or the zero value, without waiting. Callers must not change them.
-	Counters() Counters
-}
-
 // Memory returns what the guests last reported.
 func (d *Driver) Memory(context.Context) (map[string]platform.MemoryStats, error) {
-	return d.readCounters().Memory, nil
+	return d.manager.Counters().Memory, nil
 }
 
 // DiskStats implements platform.DiskMeter.
 func (d *Driver) DiskStats(context.Context) (map[string][]platform.DiskStats, error) {
-	return d.readCounters().Disks, nil
+	return d.manager.Counters().Disks, nil
 }
 
 var _ driver.CounterGapFinder = (*Driver)(nil)
 
 // FindCounterGaps blames the manager for all VMs while it has delivered no valid counters.
 func (d *Driver) FindCounterGaps(domains []platform.Domain) map[string]counters.Gap {
-	meter, ok := d.manager.(Meter)
-	if !ok {
-		return nil
-	}
-	if gaps := meter.Counters().Gaps; gaps != nil {
+	if gaps := d.manager.Counters().Gaps; gaps != nil {
 		return gaps
 	}
 
@@ -51,11 +41,4 @@ func (d *Driver) FindCounterGaps(domains []platform.Domain) map[string]counters.
 		gaps[domains[i].ID] = counters.PlatformFails
 	}
 	return gaps
-}
-
-func (d *Driver) readCounters() Counters {
-	if meter, ok := d.manager.(Meter); ok {
-		return meter.Counters()
-	}
-	return Counters{}
 }

@@ -35,8 +35,12 @@ type Manager interface {
 	Run(ctx context.Context, a driver.Agent) error
 
 	driver.Inventory
-	driver.OfflineLister
 	driver.CachingLister
+	driver.OfflineLister
+	driver.TaskLister
+	platform.StorageMeter
+	// Counters returns the last valid counters of the VMs or the zero value, without waiting. Callers must not change them.
+	Counters() Counters
 	// StoreRules replaces the rules of a VM.
 	StoreRules(ctx context.Context, dom *platform.Domain, m *platform.Metadata) error
 

@@ -84,8 +84,6 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	return domains, nil
 }
 
-var _ driver.DeletionFinder = (*Driver)(nil)
-
 // FindDeletion asks the manager about a guest that has run here. A crash leaves its definition, unless it is transient.
 func (d *Driver) FindDeletion(ctx context.Context, id string) (api.GuestDeletion, error) {
 	guest, ok := d.ended.Find(id)

@@ -11,8 +11,6 @@ import (
 	"headroom/planner"
 )
 
-var _ driver.SpaceReporter = (*Driver)(nil)
-
 // PoolEstimator is a Manager whose MeasurePool must not be polled.
 type PoolEstimator interface {
 	// EstimatePool returns recent figures, without making the manager contact any storage.
@@ -28,10 +26,7 @@ func AddCopiedDisk(dom *platform.Domain, disk platform.Disk, pool string, size i
 
 // StoragePools implements platform.StorageMeter.
 func (d *Driver) StoragePools(ctx context.Context) ([]platform.StoragePool, error) {
-	if meter, ok := d.manager.(platform.StorageMeter); ok {
-		return meter.StoragePools(ctx)
-	}
-	return nil, nil
+	return d.manager.StoragePools(ctx)
 }
 
 // CompareDisks returns the pools that lack space for the disks that move with a VM. CheckMigration asks the manager about

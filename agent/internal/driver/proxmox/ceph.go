@@ -18,6 +18,8 @@ import (
 // cephAPI asks the Ceph cluster that Proxmox VE manages. Sys.Audit suffices for all its requests.
 type cephAPI struct{ m *Manager }
 
+var _ cephstate.Provider = (*Manager)(nil)
+
 // CephSource implements cephstate.Provider. An assessment watches nothing.
 func (m *Manager) CephSource() cephstate.Source {
 	if m.isRemote() {

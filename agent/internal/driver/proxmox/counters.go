@@ -70,7 +70,7 @@ type readings struct {
 	byPID    map[number]monitorStatus
 }
 
-// Counters implements managed.Meter.
+// Counters implements managed.Manager.
 func (m *Manager) Counters() managed.Counters { return m.readings.Last().counters }
 
 func (m *Manager) fetchReadings(ctx context.Context) (readings, error) {

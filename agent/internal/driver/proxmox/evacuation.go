@@ -8,10 +8,13 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
 	"headroom/planner"
 	"headroom/planner/room"
 )
+
+var _ managed.Evacuator = (*Manager)(nil)
 
 // DescribeEvacuation predicts HA's maintenance mode, as select_service_node in PVE/HA/Manager.pm decides it.
 func (m *Manager) DescribeEvacuation(ctx context.Context, ids map[string]planner.VMID) (*room.Evacuation, error) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
@@ -87,6 +88,8 @@ func (m *Manager) MeasurePool(ctx context.Context, name string) (safety.Pool, er
 	}
 	return describeSpace(all, name)
 }
+
+var _ managed.PoolEstimator = (*Manager)(nil)
 
 // EstimatePool implements managed.PoolEstimator.
 func (m *Manager) EstimatePool(ctx context.Context, name string) (safety.Pool, error) {

@@ -11,8 +11,6 @@ import (
 	"headroom/agent/internal/driver"
 )
 
-var _ driver.TaskLister = (*Manager)(nil)
-
 // maxActiveTasks replaces the API's limit of 50, which open consoles may use up.
 const maxActiveTasks = 1000
 

@@ -17,7 +17,6 @@ import (
 
 // Service lists, places and migrates the offline guests of this host. It is safe for concurrent use.
 type Service struct {
-	// Lister is nil if the platform only migrates live.
 	Lister driver.OfflineLister
 	// Describe converts a guest for the planner.
 	Describe func(*platform.Domain) planner.VM
@@ -52,7 +51,7 @@ type Placement struct {
 
 // List returns the shut-off guests that match nameOrID, or all of them if it is empty.
 func (s *Service) List(ctx context.Context, nameOrID string) ([]planner.VM, error) {
-	if s == nil || s.Lister == nil {
+	if s == nil {
 		return nil, nil
 	}
 	domains, err := s.Lister.ListOffline(ctx, nameOrID)

@@ -39,7 +39,7 @@ type Options struct {
 	Surveyor     *survey.Surveyor
 	Reservations *reservations.Keeper
 	Notifier     view.Notifier
-	// Deletions is nil if the driver cannot tell a deleted guest from a lost one.
+	// Deletions tells a deleted guest from a lost one. Tests may leave it nil.
 	Deletions driver.DeletionFinder
 	// ListOffline describes a guest that cannot migrate live, or all of them if id is empty. It queries the platform.
 	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)

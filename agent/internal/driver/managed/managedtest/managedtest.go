@@ -14,7 +14,6 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
-	"headroom/agent/platform"
 )
 
 // Subject is a manager whose API is a fake. The fake lets the manager's first VM move to the node To.
@@ -74,8 +73,8 @@ func runAgent(t *testing.T, m managed.Manager) (stop func()) {
 		}
 	})
 	parts.Go(func() {
-		for meter := m.(platform.StorageMeter); driver.Sleep(ctx, tick); {
-			_, _ = meter.StoragePools(ctx) // failed calls count too
+		for driver.Sleep(ctx, tick) {
+			_, _ = m.StoragePools(ctx) // failed calls count too
 		}
 	})
 	return func() { cancel(); parts.Wait() }

@@ -1,0 +1,9 @@
+package vms
+
+import "headroom/agent/hypervisor/simulated"
+
+// The monitor finds these methods of a simulated host by type assertion.
+var (
+	_ faultReader = (*simulated.Sampler)(nil)
+	_ swapReader  = (*simulated.Sampler)(nil)
+)
