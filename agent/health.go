@@ -20,6 +20,7 @@ import (
 	"headroom/agent/internal/support/freespace"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
+	"headroom/internal/ruletext"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -166,7 +167,7 @@ func (c *hostChecker) findMissingData(now *view.View) (found findings) {
 }
 
 func (c *hostChecker) findBrokenRules(ctx context.Context) (found findings) {
-	for _, rule := range c.a.source.CheckRules(ctx, string(c.a.opts.ID)).Rules {
+	for _, rule := range ruletext.JoinAlternatives(c.a.source.CheckRules(ctx, string(c.a.opts.ID)).Rules) {
 		// A rule is also unmatched while the other VM is shut off.
 		if warning := rule.Warning(); warning != "" && rule.State != api.RuleUnmatched {
 			found.addAbout(health.RuleBroken, rule.VM, "VM "+rule.VMName+": "+warning)

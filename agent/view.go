@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/resource"
+	"headroom/agent/internal/rules"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
@@ -214,10 +215,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		Far: planner.FarForecasts{CPU: v.FarForecast(vms.CPU), Mem: v.FarForecast(vms.Memory), Disk: v.FarForecast(vms.Disk)},
 		Observed: planner.Observations{CPU: observedOf(v, vms.CPU), Mem: observedOf(v, vms.Memory),
 			Disk: observedOf(v, vms.Disk), Network: observedOf(v, vms.Network)},
-		Policy: planner.VMPolicy{
-			Mode: planner.Mode(meta.Mode), Pin: meta.Pin, Affinity: meta.Affinity, AntiAffinity: meta.AntiAffinity,
-			PreferNear: meta.PreferredAffinity, PreferApart: meta.PreferredAntiAffinity, Hosts: plannerHostRules(meta.Hosts), Partners: meta.Partners,
-		},
+		Policy: rules.NewPolicy(meta),
 		History: planner.MigrationHistory{
 			Attempt: planner.Attempt(meta.Attempt), LastMoved: meta.MovedAt,
 			LastFrom: planner.HostID(meta.PreviousHost), Migrations: meta.RecentMigrations,
@@ -305,13 +303,6 @@ func plannerPlacement(dom *platform.Domain) planner.Placement {
 	out := planner.Placement{CPUs: dom.PinnedCPUs}
 	for _, b := range dom.MemoryBindings {
 		out.Bindings = append(out.Bindings, planner.NUMABinding{Nodes: b.Nodes, Memory: planner.MiB(b.MemoryMiB)})
-	}
-	return out
-}
-
-func plannerHostRules(rules []platform.HostRule) (out []planner.HostRule) {
-	for _, r := range rules {
-		out = append(out, planner.HostRule{Host: r.Host, Level: planner.RuleLevel(r.Level)})
 	}
 	return out
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"headroom/internal/rulekind"
 )
 
 // Cause is why a VM migrates. Decisions and migration records store these words.
@@ -165,7 +167,7 @@ func (r *Round) groupVMs() (groups [][]int) {
 	done, bound := make([]bool, len(vms)), false
 	for i := range vms {
 		done[i] = slices.Contains(r.h.Outgoing, vms[i].ID) || r.h.isArriving(vms[i].ID)
-		bound = bound || len(vms[i].Policy.Affinity) > 0 && !r.h.Draining
+		bound = bound || len(vms[i].listNamed(rulekind.Require)) > 0 && !r.h.Draining
 	}
 	for i := range vms {
 		if done[i] {
@@ -175,7 +177,7 @@ func (r *Round) groupVMs() (groups [][]int) {
 		done[i] = true
 		for k := 0; bound && k < len(group); k++ {
 			for j := range vms {
-				if a, b := &vms[group[k]], &vms[j]; !done[j] && (mustStayWith(a, b) || mustStayWith(b, a)) {
+				if a, b := &vms[group[k]], &vms[j]; !done[j] && a.asRuled().isBoundTo(b.asRuled(), rulekind.Require) {
 					group, done[j] = append(group, j), true
 				}
 			}
@@ -183,10 +185,6 @@ func (r *Round) groupVMs() (groups [][]int) {
 		groups = append(groups, group)
 	}
 	return groups
-}
-
-func mustStayWith(vm, other *VM) bool {
-	return listContainsVM(vm.Policy.Affinity, other.ruleNames())
 }
 
 // assignDuty notes why a candidate has to leave, and where to.
@@ -249,15 +247,16 @@ func (s *source) whyMisplaced(vm *VM) string {
 	if vm.ZoneRival != "" {
 		return fmt.Sprintf("%s must not share a zone with %s", vm.displayName(), vm.ZoneRival)
 	}
+	own := vm.asRuled()
 	for i := range s.h.VMs {
 		other := &s.h.VMs[i]
 		if other.IsForcedGuest(s.h.ID) && !vm.IsForcedGuest(s.h.ID) { // it is for that VM to leave
 			continue
 		}
-		if len(vm.Policy.AntiAffinity)+len(other.Policy.AntiAffinity) == 0 || other.ID == vm.ID || slices.Contains(s.h.Outgoing, other.ID) {
+		if own.lists.Count()+other.Policy.RuleLists().Count() == 0 || other.ID == vm.ID || slices.Contains(s.h.Outgoing, other.ID) {
 			continue
 		}
-		if excludeEachOther(vm.Policy.AntiAffinity, other.Policy.AntiAffinity, vm.ruleNames(), other.ruleNames()) {
+		if own.isBoundTo(other.asRuled(), rulekind.Forbid) {
 			return fmt.Sprintf("%s must not share a host with %s", vm.displayName(), other.displayName())
 		}
 	}
@@ -267,7 +266,7 @@ func (s *source) whyMisplaced(vm *VM) string {
 // whyApart says which VMs the VM must stay with, if none of them is here; empty: it need not look
 // for them. After its own move it waits for them to follow.
 func (s *source) whyApart(vm *VM) string {
-	names := vm.Policy.Affinity
+	names := vm.listNamed(rulekind.Require)
 	if len(names) == 0 || len(s.h.residentsNamed(names)) > 0 || s.now.Sub(vm.History.LastMoved) < followTime {
 		return ""
 	}
@@ -278,7 +277,7 @@ func (s *source) whyApart(vm *VM) string {
 func (s *source) listBrokenRules() (out []string) {
 	for i := range s.h.VMs {
 		vm := &s.h.VMs[i]
-		if v := &vm.Policy; v.Pin == "" && len(v.Hosts)+len(v.AntiAffinity)+len(v.Affinity) == 0 {
+		if v := &vm.Policy; v.Pin == "" && len(v.Hosts)+len(vm.listNamed(rulekind.Forbid))+len(vm.listNamed(rulekind.Require)) == 0 {
 			continue
 		}
 		if why := cmp.Or(s.whyMisplaced(vm), s.whyApart(vm)); why != "" {
@@ -291,11 +290,12 @@ func (s *source) listBrokenRules() (out []string) {
 // countCompanions counts the VMs of the host that a VM must stay with, and that will not come to
 // it instead. Of two VMs that name each other, the one with the greater ID moves.
 func (h *Host) countCompanions(need *Need) (n int) {
-	for i := 0; len(need.Affinity) > 0 && i < len(h.VMs); i++ {
+	required := need.listNamed(rulekind.Require)
+	for i := 0; len(required) > 0 && i < len(h.VMs); i++ {
 		vm := &h.VMs[i]
-		comes := listContainsVM(vm.Policy.Affinity, need.ruleNames()) && vm.ID > need.VM && !need.Drain &&
+		comes := listContainsVM(vm.listNamed(rulekind.Require), need.ruleNames()) && vm.ID > need.VM && !need.Drain &&
 			vm.Policy.Pin == "" && vm.Held == "" && len(vm.MigrationRefusals()) == 0
-		n += boolToInt(listContainsVM(need.Affinity, vm.ruleNames()) && !comes && !slices.Contains(h.Outgoing, vm.ID))
+		n += boolToInt(listContainsVM(required, vm.ruleNames()) && !comes && !slices.Contains(h.Outgoing, vm.ID))
 	}
 	return n
 }

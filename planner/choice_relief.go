@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/internal/plural"
+	"headroom/internal/rulekind"
 	"headroom/planner/internal/risk"
 )
 
@@ -129,7 +130,7 @@ func (r *Round) findRefuge(c *candidate) (refuge HostID) {
 // chooseReliefConcurrency returns among how many concurrent migrations, up to a limit, a VM may leave for relief. Copies
 // take disks, uplinks and cores. So several only run against a lack of CPU that is larger than what they take.
 func (r *Round) chooseReliefConcurrency(vm *VM, limit int) int {
-	isPlain := vm.Method == MethodLive && vm.LocalDisks == "" && len(vm.Policy.Affinity) == 0 && r.State.Swap == nil
+	isPlain := vm.Method == MethodLive && vm.LocalDisks == "" && len(vm.listNamed(rulekind.Require)) == 0 && r.State.Swap == nil
 	if !isPlain || r.p.BandwidthLimit > 0 || r.total.MainResource() != risk.CPU || !r.NeedsRelief() {
 		return 1
 	}

@@ -37,6 +37,6 @@
 // must call MakeOffer again with its present leases. Gossip only narrows the
 // choice of peers. A host that lacks any data moves no VM and accepts none.
 //
-// The package may import predict, its own subpackages and the standard library, and nothing else of
-// this module. Tests need neither hypervisor nor network.
+// The package imports neither bpf, mesh nor agent. The kinds of rule are in the table of internal/rulekind.
+// Tests need neither hypervisor nor network.
 package planner

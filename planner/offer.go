@@ -102,10 +102,10 @@ func nearNeedOf(vm *VM, src *Host) Need {
 		VM: vm.ID, Name: vm.Name, Alias: vm.Alias, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
 		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools,
 		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
-		Pin: vm.Policy.Pin, Affinity: vm.Policy.Affinity, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
-		PreferNear: vm.Policy.PreferNear, PreferApart: vm.Policy.PreferApart, Hosts: vm.Policy.Hosts,
+		Pin: vm.Policy.Pin, Hosts: vm.Policy.Hosts,
 		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMigration(src),
 	}
+	n.RuleLists().Assign(vm.Policy.RuleLists())
 	n.CPU, _ = vm.requiredCPU()
 	if need := src.findMemoryNeed(vm); need < vm.Memory && !vm.GrowsWhenCopied {
 		n.Occupied = need
@@ -148,10 +148,10 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	h.Capacity.CPU += h.IsolatedCoresFor(&need)
 	o := Offer{
 		Host: h.ID, Name: h.Name, Zone: h.Zone, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
-		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners), Method: need.Method,
-		PreferenceScore: h.preferenceScore(need.ruleNames(), need.PreferNear, need.PreferApart),
-		CPUs:            cmp.Or(h.CPUs, int(math.Ceil(finiteOrZero(float64(h.Capacity.CPU))))), Companions: h.countCompanions(&need),
+		Leases: len(h.Leases), Incoming: len(h.Incoming), Method: need.Method,
+		CPUs: cmp.Or(h.CPUs, int(math.Ceil(finiteOrZero(float64(h.Capacity.CPU))))), Companions: h.countCompanions(&need),
 	}
+	o.PreferenceScore, o.Partners = h.scoreNeighbours(need.asRuled())
 	if missing := h.missingData(); len(missing) > 0 { // without data, other reasons would be guesses
 		o.Refusals = []Refusal{refuse(RefuseMissingData, "data of %s is missing: %s", h.displayName(), missing[0])}
 		return o

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/rulekind"
 	"headroom/planner/internal/risk"
 )
 
@@ -60,19 +61,19 @@ func (p *Policy) CrowdingPrice(share float64) CoreSeconds {
 
 // Excludes says whether two VMs must not share a host.
 func (n *Need) Excludes(o *Need) bool {
-	return excludeEachOther(n.AntiAffinity, o.AntiAffinity, n.ruleNames(), o.ruleNames())
+	return n.IsBoundTo(o, rulekind.Forbid)
 }
 
 // StaysWith says whether one of two VMs must stay with the other.
-func (n *Need) StaysWith(o *Need) bool {
-	return listContainsVM(n.Affinity, o.ruleNames()) || listContainsVM(o.Affinity, n.ruleNames())
+func (n *Need) StaysWith(o *Need) bool { return n.IsBoundTo(o, rulekind.Require) }
+
+// IsBoundTo says whether one of two VMs has a rule with an effect about the other.
+func (n *Need) IsBoundTo(o *Need, e rulekind.Effect) bool {
+	return n.asRuled().isBoundTo(o.asRuled(), e)
 }
 
 // PreferenceFor is 1 if two VMs should share a host, -1 if they should not, else 0.
-func (n *Need) PreferenceFor(o *Need) int {
-	return boolToInt(excludeEachOther(n.PreferNear, o.PreferNear, n.ruleNames(), o.ruleNames())) -
-		boolToInt(excludeEachOther(n.PreferApart, o.PreferApart, n.ruleNames(), o.ruleNames()))
-}
+func (n *Need) PreferenceFor(o *Need) int { return n.asRuled().scorePreference(o.asRuled()) }
 
 // PreferenceForHost is 1 for a host on which the VM should run, -1 where it should not, else 0.
 func (n *Need) PreferenceForHost(h *Host) int { return hostPreference(n.Hosts, h.location()) }

@@ -70,6 +70,8 @@ func RefusalKinds() []RefusalKind {
 type Refusal struct {
 	Kind RefusalKind `json:"kind"`
 	Text string      `json:"text"`
+	// Rule is the kind of the owner's rule that refuses, where Kind stands for several: "host" or empty.
+	Rule string `json:"rule,omitempty"`
 }
 
 // String returns kind and text.

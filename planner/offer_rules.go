@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/internal/rulekind"
 	"headroom/planner/hostname"
 )
 
@@ -33,6 +34,54 @@ func namesHost(word string, id HostID, name string) bool {
 	return strings.EqualFold(word, string(id)) || hostname.Same(word, name)
 }
 
+// hostKind is looked up once, because the packing asks for each VM and host.
+var hostKind = rulekind.Find(rulekind.Host)
+
+// Effect returns what the rule does to the hosts that it names.
+func (r HostRule) Effect() rulekind.Effect { return hostKind.FindLevel(string(r.Level)).Effect }
+
+// RuleLists returns the fields that hold the rules about other VMs.
+func (p *VMPolicy) RuleLists() rulekind.Lists {
+	return rulekind.NewLists(&p.Affinity, &p.AntiAffinity, &p.PreferNear, &p.PreferApart, &p.Partners)
+}
+
+// RuleLists returns the fields that hold the rules about other VMs.
+func (n *Need) RuleLists() rulekind.Lists {
+	return rulekind.NewLists(&n.Affinity, &n.AntiAffinity, &n.PreferNear, &n.PreferApart, &n.Partners)
+}
+
+// listNamed returns the VMs and groups that its rules with an effect name.
+func (vm *VM) listNamed(e rulekind.Effect) []string  { return vm.Policy.RuleLists().Select(e) }
+func (n *Need) listNamed(e rulekind.Effect) []string { return n.RuleLists().Select(e) }
+
+// ruledVM is a VM as the rules about other VMs see it.
+type ruledVM struct {
+	ruleNames
+	lists rulekind.Lists
+}
+
+func (vm *VM) asRuled() ruledVM  { return ruledVM{vm.ruleNames(), vm.Policy.RuleLists()} }
+func (n *Need) asRuled() ruledVM { return ruledVM{n.ruleNames(), n.RuleLists()} }
+
+// isBoundTo says whether a rule with an effect binds two VMs. It is enough if one of them names the other, or if both
+// name the same group.
+func (vm ruledVM) isBoundTo(other ruledVM, e rulekind.Effect) bool {
+	own, others := vm.lists.Select(e), other.lists.Select(e)
+	if len(own)+len(others) == 0 {
+		return false
+	}
+
+	if listContainsVM(own, other.ruleNames) || listContainsVM(others, vm.ruleNames) {
+		return true
+	}
+	return e.TakesGroups() && shareGroup(own, others)
+}
+
+// scorePreference is 1 if two VMs should share a host, -1 if they should not, else 0.
+func (vm ruledVM) scorePreference(other ruledVM) int {
+	return boolToInt(vm.isBoundTo(other, rulekind.Prefer)) - boolToInt(vm.isBoundTo(other, rulekind.Avoid))
+}
+
 // hostRuleRefusals lists the pin and the rule of an owner that forbid a host.
 func hostRuleRefusals(pin string, rules []HostRule, at location) (out []Refusal) {
 	if pin == PinHere {
@@ -40,20 +89,19 @@ func hostRuleRefusals(pin string, rules []HostRule, at location) (out []Refusal)
 	} else if pin != "" && !namesHost(pin, at.id, at.name) {
 		out = append(out, refuse(RefusePinned, "is pinned to %s", pin))
 	}
-	var musts []string
+
+	var required []string
 	for _, r := range rules {
-		if r.Level == HostMustNot && at.isNamed(r.Host) {
-			where := "on " + cmp.Or(at.name, string(at.id))
-			if hostname.NamesZone(r.Host, at.zone) {
-				where = "in zone " + at.zone
-			}
-			return append(out, refuse(RefuseAntiAffinity, "must not run %s", where))
-		} else if r.Level == HostMust {
-			musts = append(musts, r.Host)
+		if r.Effect() == rulekind.Require {
+			required = append(required, r.Host)
+		}
+		if r.Effect() == rulekind.Forbid && at.isNamed(r.Host) {
+			return append(out, Refusal{Kind: RefuseAntiAffinity, Rule: rulekind.Host, Text: "must not run " + at.describeAs(r.Host)})
 		}
 	}
-	if len(musts) > 0 && !slices.ContainsFunc(musts, at.isNamed) {
-		out = append(out, refuse(RefuseAffinity, "must run on %s", strings.Join(musts, " or ")))
+
+	if len(required) > 0 && !slices.ContainsFunc(required, at.isNamed) {
+		out = append(out, Refusal{Kind: RefuseAffinity, Rule: rulekind.Host, Text: "must run on " + strings.Join(required, " or ")})
 	}
 	return out
 }
@@ -61,46 +109,51 @@ func hostRuleRefusals(pin string, rules []HostRule, at location) (out []Refusal)
 // hostPreference is 1 on a host where the VM should run, -1 where it should not, else 0.
 func hostPreference(rules []HostRule, at location) int {
 	for _, r := range rules {
-		if (r.Level == HostShould || r.Level == HostShouldNot) && at.isNamed(r.Host) {
-			return boolToInt(r.Level == HostShould) - boolToInt(r.Level == HostShouldNot)
+		score := boolToInt(r.Effect() == rulekind.Prefer) - boolToInt(r.Effect() == rulekind.Avoid)
+		if score != 0 && at.isNamed(r.Host) {
+			return score
 		}
 	}
 	return 0
 }
 
-// preferenceScore counts the VMs of the host, with leases and incoming ones, that a VM
-// should run near to, less those that it should run apart from. It is enough if one of the
-// two VMs names the other, or if both name the same "group:LABEL".
-func (h *Host) preferenceScore(vm ruleNames, near, apart []string) int {
-	n := 0
-	count := func(other ruleNames, oNear, oApart []string) {
-		if other.id != vm.id {
-			n += boolToInt(excludeEachOther(near, oNear, vm, other)) - boolToInt(excludeEachOther(apart, oApart, vm, other))
+// scoreNeighbours applies a VM's optional rules to the other VMs of the host, with leases and incoming ones. It returns how
+// many it should run near to, less those that it should run apart from, and the names of its traffic partners.
+func (h *Host) scoreNeighbours(vm ruledVM) (preferences int, partners []string) {
+	hasRules := vm.lists.Count() > 0
+	add := func(other ruledVM) {
+		if !hasRules && other.lists.Count() == 0 || other.id == vm.id {
+			return
+		}
+
+		preferences += vm.scorePreference(other)
+		if vm.isBoundTo(other, rulekind.SaveTraffic) {
+			partners = append(partners, cmp.Or(other.name, string(other.id)))
 		}
 	}
+
 	for i := range h.VMs {
-		o := &h.VMs[i]
-		if !slices.Contains(h.Outgoing, o.ID) {
-			count(o.ruleNames(), o.Policy.PreferNear, o.Policy.PreferApart)
+		if !slices.Contains(h.Outgoing, h.VMs[i].ID) {
+			add(h.VMs[i].asRuled())
 		}
 	}
-	for _, o := range h.pendingNeeds() {
-		count(o.ruleNames(), o.PreferNear, o.PreferApart)
+	for _, n := range h.pendingNeeds() {
+		add(n.asRuled())
 	}
-	return n
+	return preferences, partners
 }
 
 // antiAffinityConflict names a VM of the host, running or arriving, that must not share a
 // host with this one; empty: there is none.
 func (h *Host) antiAffinityConflict(need *Need) string {
+	own := need.asRuled()
 	for i := range h.VMs {
-		vm := &h.VMs[i]
-		if excludeEachOther(need.AntiAffinity, vm.Policy.AntiAffinity, need.ruleNames(), vm.ruleNames()) {
-			return vm.displayName()
+		if own.isBoundTo(h.VMs[i].asRuled(), rulekind.Forbid) {
+			return h.VMs[i].displayName()
 		}
 	}
 	for _, n := range h.pendingNeeds() {
-		if excludeEachOther(need.AntiAffinity, n.AntiAffinity, need.ruleNames(), n.ruleNames()) {
+		if own.isBoundTo(n.asRuled(), rulekind.Forbid) {
 			return fmt.Sprintf("%s, which is arriving there", n.displayName())
 		}
 	}
@@ -110,12 +163,8 @@ func (h *Host) antiAffinityConflict(need *Need) string {
 // groupPrefix marks a rule that names a group, not a VM.
 const groupPrefix = "group:"
 
-// excludeEachOther says whether one of two VMs is named in the other's list, or both lists
-// have a group in common.
-func excludeEachOther(a, b []string, aNames, bNames ruleNames) bool {
-	if listContainsVM(a, bNames) || listContainsVM(b, aNames) {
-		return true
-	}
+// shareGroup says whether two lists name the same group.
+func shareGroup(a, b []string) bool {
 	return slices.ContainsFunc(a, func(g string) bool {
 		isGroup := g != groupPrefix && strings.HasPrefix(g, groupPrefix) || hostname.IsZoneGroup(g)
 		return isGroup && containsFold(b, g)
@@ -168,6 +217,14 @@ func (o *Offer) location() location { return location{o.Host, o.Name, o.Zone} }
 // isNamed says whether the word of a host rule stands for the host or its zone.
 func (l location) isNamed(word string) bool {
 	return namesHost(word, l.id, l.name) || hostname.NamesZone(word, l.zone)
+}
+
+// describeAs returns "on HOST" or "in zone ZONE", whichever the word of a host rule names.
+func (l location) describeAs(word string) string {
+	if hostname.NamesZone(word, l.zone) {
+		return "in zone " + l.zone
+	}
+	return "on " + cmp.Or(l.name, string(l.id))
 }
 
 // ZoneGroups returns the rules of an anti-affinity that keep VMs in different zones.

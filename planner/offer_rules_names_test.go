@@ -23,7 +23,8 @@ func TestRulesMatchNamesAsPeopleWriteThem(t *testing.T) {
 		{[]string{"group:Web"}, []string{"group:web"}, "db2", true},
 		{[]string{"db"}, nil, "db2", false},
 	} {
-		if got := excludeEachOther(c.a, c.b, ruleNames{id: "x", name: "db1"}, ruleNames{id: "abcdef00-01", name: c.name}); got != c.want {
+		db1, other := Need{VM: "x", Name: "db1", AntiAffinity: c.a}, Need{VM: "abcdef00-01", Name: c.name, AntiAffinity: c.b}
+		if got := db1.Excludes(&other); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+
+	"headroom/internal/rulekind"
 )
 
 // RuleSource tells and changes the rules that owners gave their VMs. A Source may also be a
@@ -29,13 +31,8 @@ type Rule struct {
 
 // String returns the rule in words.
 func (r Rule) String() string {
-	switch r.Kind {
-	case "affinity":
-		return r.Level + " run with " + r.Value
-	case "anti-affinity":
-		return r.Level + " run apart from " + r.Value
-	case "host":
-		return r.Level + " run on " + r.Value
+	if phrase := rulekind.Find(r.Kind).Phrase; phrase != "" {
+		return r.Level + " " + phrase + " " + r.Value
 	}
 	return r.Kind + " " + r.Value
 }
@@ -78,7 +75,7 @@ func (r *CheckedRule) Warning() string {
 	switch {
 	case r.Rule == nil:
 		return "a rule is not understood: " + r.Note
-	case r.State == RuleUnmatched, r.State == RuleBroken && r.Rule.Level != "should" && r.Rule.Level != "should-not":
+	case r.State == RuleUnmatched, r.State == RuleBroken && r.Rule.Level != rulekind.Should && r.Rule.Level != rulekind.ShouldNot:
 		return fmt.Sprintf("rule %q: %s", r.Rule, r.Note)
 	}
 	return ""

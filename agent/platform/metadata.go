@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"headroom/internal/rulekind"
 )
 
 // Metadata is what headroom knows of a VM besides its demand. It moves with the VM. The
@@ -87,45 +89,51 @@ type timeXML struct {
 }
 
 type policyXML struct {
-	Mode         string        `xml:"mode,attr,omitempty"`
-	Pin          string        `xml:"pin,attr,omitempty"`
-	Disks        string        `xml:"disks,attr,omitempty"`
-	Private      string        `xml:"private-networks,attr,omitempty"`
-	Affinity     []affinityXML `xml:"affinity"`
-	AntiAffinity []affinityXML `xml:"anti-affinity"`
-	Hosts        []hostXML     `xml:"host"`
-	Partners     []string      `xml:"partner"`
+	Mode    string    `xml:"mode,attr,omitempty"`
+	Pin     string    `xml:"pin,attr,omitempty"`
+	Disks   string    `xml:"disks,attr,omitempty"`
+	Private string    `xml:"private-networks,attr,omitempty"`
+	Rules   []ruleXML `xml:",any"`
 }
 
-// affinityXML names a VM. Without a level it stands for "must".
-type affinityXML struct {
-	Level string `xml:"level,attr,omitempty"`
-	VM    string `xml:",chardata"`
+// ruleXML names a VM or a host. Its element has the name of the kind. The level is in the attribute "rule" for a host.
+type ruleXML struct {
+	XMLName xml.Name
+	Level   string `xml:"level,attr,omitempty"`
+	Rule    string `xml:"rule,attr,omitempty"`
+	Value   string `xml:",chardata"`
 }
 
-// hostXML names a host. Without a rule it stands for "must".
-type hostXML struct {
-	Rule string `xml:"rule,attr,omitempty"`
-	Host string `xml:",chardata"`
-}
-
-// Values of levels and rules.
+// The values of attributes.
 const (
-	levelMust      = "must"
-	levelShould    = "should"
-	levelMustNot   = "must-not"
-	levelShouldNot = "should-not"
-	disksMove      = "move"
-	privateLeave   = "leave"
+	disksMove    = "move"
+	privateLeave = "leave"
 )
 
-// encodeAffinity joins the VMs of requirements and preferences.
-func encodeAffinity(must, should []string) (out []affinityXML) {
-	for _, vm := range must {
-		out = append(out, affinityXML{VM: vm})
+// RuleLists returns the fields that hold the rules about other VMs.
+func (m *Metadata) RuleLists() rulekind.Lists {
+	return rulekind.NewLists(&m.Affinity, &m.AntiAffinity, &m.PreferredAffinity, &m.PreferredAntiAffinity, &m.Partners)
+}
+
+// encodeRules returns the elements of one kind of rule.
+func (m *Metadata) encodeRules(kind rulekind.Kind) (out []ruleXML) {
+	name := xml.Name{Local: kind.Name}
+	if kind.Name == rulekind.Host {
+		for _, h := range m.Hosts {
+			out = append(out, ruleXML{XMLName: name, Rule: h.Level, Value: h.Host})
+		}
 	}
-	for _, vm := range should {
-		out = append(out, affinityXML{Level: levelShould, VM: vm})
+	if kind.Subject != rulekind.VMs {
+		return out
+	}
+
+	for i, level := range kind.Levels {
+		if i == 0 { // it is implied
+			level.Name = ""
+		}
+		for _, vm := range *m.RuleLists()[level.List] {
+			out = append(out, ruleXML{XMLName: name, Level: level.Name, Value: vm})
+		}
 	}
 	return out
 }
@@ -192,18 +200,16 @@ func (m Metadata) HasSameRules(o Metadata) bool {
 
 // Clone returns a copy that shares nothing with m.
 func (m Metadata) Clone() Metadata {
-	m.RecentMigrations, m.Affinity, m.AntiAffinity = slices.Clone(m.RecentMigrations), slices.Clone(m.Affinity), slices.Clone(m.AntiAffinity)
-	m.PreferredAffinity, m.PreferredAntiAffinity = slices.Clone(m.PreferredAffinity), slices.Clone(m.PreferredAntiAffinity)
-	m.Hosts, m.Partners = slices.Clone(m.Hosts), slices.Clone(m.Partners)
+	m.RecentMigrations, m.Hosts = slices.Clone(m.RecentMigrations), slices.Clone(m.Hosts)
+	m.RuleLists().Update(slices.Clone)
 	return m
 }
 
 // encodePolicy returns the owner's rules, or nil if there are none.
 func (m Metadata) encodePolicy() *policyXML {
-	p := policyXML{Mode: m.Mode, Pin: m.Pin, Affinity: encodeAffinity(m.Affinity, m.PreferredAffinity),
-		AntiAffinity: encodeAffinity(m.AntiAffinity, m.PreferredAntiAffinity), Partners: append([]string(nil), m.Partners...)}
-	for _, h := range m.Hosts {
-		p.Hosts = append(p.Hosts, hostXML{Rule: h.Level, Host: h.Host})
+	p := policyXML{Mode: m.Mode, Pin: m.Pin}
+	for _, kind := range rulekind.Table {
+		p.Rules = append(p.Rules, m.encodeRules(kind)...)
 	}
 	if m.MovesDisks {
 		p.Disks = disksMove
@@ -211,7 +217,7 @@ func (m Metadata) encodePolicy() *policyXML {
 	if m.LeavesPrivateNetworks {
 		p.Private = privateLeave
 	}
-	if p.Mode+p.Pin+p.Disks+p.Private == "" && len(p.Affinity)+len(p.AntiAffinity)+len(p.Hosts)+len(p.Partners) == 0 {
+	if p.Mode+p.Pin+p.Disks+p.Private == "" && len(p.Rules) == 0 {
 		return nil
 	}
 	return &p

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"headroom/internal/rulekind"
 )
 
 func genMetadata(t *rapid.T) Metadata {
@@ -27,7 +29,7 @@ func genMetadata(t *rapid.T) Metadata {
 		PreferredAffinity: words.Draw(t, "near"), PreferredAntiAffinity: words.Draw(t, "apart"), Partners: words.Draw(t, "partners"),
 		Hosts: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) HostRule {
 			return HostRule{Host: word.Draw(t, "host"),
-				Level: rapid.SampledFrom([]string{levelMust, levelShould, levelShouldNot, levelMustNot}).Draw(t, "word")}
+				Level: rapid.SampledFrom([]string{rulekind.Must, rulekind.Should, rulekind.ShouldNot, rulekind.MustNot}).Draw(t, "word")}
 		}), 0, 4).Draw(t, "hosts"),
 	}
 }

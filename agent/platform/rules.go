@@ -7,15 +7,13 @@ import (
 	"unicode"
 
 	"headroom/agent/names"
+	"headroom/internal/rulekind"
 )
 
 // The words that the owner of a VM may write.
 var (
-	policyAttributes = []string{"mode", "pin", "disks", "private-networks"}
-	policyElements   = []string{"affinity", "anti-affinity", "host", "partner"}
-	modes            = []string{"advise", "approve", "auto"}
-	vmLevels         = []string{levelMust, levelShould}
-	hostLevels       = []string{levelMust, levelShould, levelShouldNot, levelMustNot}
+	policyAttributes = rulekind.ListNames(func(k rulekind.Kind) bool { return k.IsSingle })
+	policyElements   = rulekind.ListNames(func(k rulekind.Kind) bool { return !k.IsSingle })
 )
 
 const (
@@ -52,7 +50,7 @@ func readRules(root *element) Metadata {
 		}
 	}
 	m := r.rules
-	if max(len(m.Affinity), len(m.AntiAffinity), len(m.PreferredAffinity), len(m.PreferredAntiAffinity), len(m.Hosts), len(m.Partners)) > maxListed {
+	if max(m.RuleLists().CountLongest(), len(m.Hosts)) > maxListed {
 		return Metadata{RulesProblem: fmt.Sprintf("more than %d affinities, hosts or partners", maxListed)}
 	}
 	m.RulesProblem = r.problem
@@ -78,19 +76,15 @@ func (r *ruleReader) readPolicy(policy *element) {
 	r.refuseText(policy)
 	m := &r.rules
 	for _, e := range policy.children() {
+		kind := rulekind.Find(e.name)
 		switch {
-		case e.name == "affinity":
-			r.readAffinity(&e, &m.Affinity, &m.PreferredAffinity)
-		case e.name == "anti-affinity":
-			r.readAffinity(&e, &m.AntiAffinity, &m.PreferredAntiAffinity)
-		case e.name == "host":
-			level, list := r.readList(&e, "rule", hostLevels, isHostSeparator)
+		case kind.Subject == rulekind.VMs:
+			r.readVMRule(&e, kind)
+		case kind.Name == rulekind.Host:
+			level, list := r.readList(&e, "rule", kind.ListLevels(), isHostSeparator)
 			for _, host := range list {
 				m.Hosts = append(m.Hosts, HostRule{Host: host, Level: level})
 			}
-		case e.name == "partner":
-			_, list := r.readList(&e, "", nil, isVMSeparator)
-			m.Partners = append(m.Partners, list...)
 		case slices.Contains(policyAttributes, e.name):
 			r.refuse("%s is an attribute, not an element: write <policy %s=%.40q>", e.name, e.name, e.content())
 		default:
@@ -107,7 +101,7 @@ func (r *ruleReader) readPolicyAttribute(name, value string) {
 	r.given[name] = value
 	switch {
 	case name == "mode":
-		r.rules.Mode, _ = r.readWord(name, value, modes)
+		r.rules.Mode, _ = r.readWord(name, value, rulekind.Find(name).Values)
 	case name == "disks":
 		word, _ := r.readWord(name, value, []string{disksMove})
 		r.rules.MovesDisks = word == disksMove
@@ -147,11 +141,14 @@ func (r *ruleReader) readPin(value string) string {
 	return value
 }
 
-func (r *ruleReader) readAffinity(e *element, must, should *[]string) {
-	level, list := r.readList(e, "level", vmLevels, isVMSeparator)
-	if level == levelShould {
-		must = should
+func (r *ruleReader) readVMRule(e *element, kind rulekind.Kind) {
+	attribute := ""
+	if len(kind.Levels) > 1 {
+		attribute = "level"
 	}
+
+	level, list := r.readList(e, attribute, kind.ListLevels(), isVMSeparator)
+	stored := r.rules.RuleLists()[kind.FindLevel(level).List]
 	for _, vm := range list {
 		if len(vm) >= len(groupPrefix) && strings.EqualFold(vm[:len(groupPrefix)], groupPrefix) {
 			vm = groupPrefix + strings.TrimSpace(vm[len(groupPrefix):])
@@ -160,7 +157,7 @@ func (r *ruleReader) readAffinity(e *element, must, should *[]string) {
 			r.refuse("<%s> names a group without a label: write %sLABEL", e.name, groupPrefix)
 			continue
 		}
-		*must = append(*must, vm)
+		*stored = append(*stored, vm)
 	}
 }
 
@@ -171,7 +168,10 @@ func isHostSeparator(c rune) bool { return c == ',' || c == ';' || unicode.IsSpa
 // readList returns the names in an element, and its level, which is in the given attribute. It
 // returns no names if anything in the element is not understood.
 func (r *ruleReader) readList(e *element, attribute string, levels []string, isSeparator func(rune) bool) (string, []string) {
-	level := levelMust
+	level := ""
+	if len(levels) > 0 {
+		level = levels[0]
+	}
 	for _, a := range e.attrs {
 		switch name := a.Name.Local; {
 		case name == attribute:

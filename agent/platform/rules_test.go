@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"headroom/internal/rulekind"
 )
 
 func inVM(rules string) string { return `<vm xmlns="urn:headroom:1">` + rules + `</vm>` }
@@ -12,7 +14,7 @@ func inPolicy(rules string) string { return inVM(`<policy>` + rules + `</policy>
 
 func TestRulesAreReadAsMeant(t *testing.T) {
 	apart := Metadata{AntiAffinity: []string{"db2"}}
-	notOnTwo := Metadata{Hosts: []HostRule{{"hv2", levelMustNot}, {"hv3", levelMustNot}}}
+	notOnTwo := Metadata{Hosts: []HostRule{{"hv2", rulekind.MustNot}, {"hv3", rulekind.MustNot}}}
 	for text, want := range map[string]Metadata{
 		inVM("\n <policy>\n  <anti-affinity>\n   db2\n  </anti-affinity>\n </policy>\n"): apart,
 		inPolicy(`<anti-affinity>db2 </anti-affinity>`):                                  apart,

@@ -8,6 +8,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/internal/natural"
+	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -61,7 +62,7 @@ func findLastFailure(migrations []api.Migration, vm string) *api.Migration {
 func newObstacles(refusals []planner.Refusal) []api.Obstacle {
 	out := []api.Obstacle{}
 	for _, r := range refusals {
-		out = append(out, api.Obstacle{Kind: string(r.Kind), Text: r.Text, Fix: fixes[r.Kind]})
+		out = append(out, api.Obstacle{Kind: string(r.Kind), Text: r.Text, Fix: cmp.Or(rulekind.Find(r.Rule).Remedy, fixes[r.Kind])})
 	}
 	return out
 }

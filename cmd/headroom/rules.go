@@ -14,6 +14,8 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/rulekind"
+	"headroom/internal/ruletext"
 )
 
 // rulesCmd lists and changes the rules of VMs.
@@ -22,25 +24,27 @@ type rulesCmd struct {
 	level string
 }
 
-const rulesAddLong = `Add rules to a running VM of this host. They replace rules of the same kind about the
+// describeRuleKinds returns the help of `rules add`.
+func describeRuleKinds() string {
+	text := `Add rules to a running VM of this host. They replace rules of the same kind about the
 same VM or host, and are written to the VM's libvirt metadata.
 
-  anti-affinity VM...       never share a host with these VMs, or with those of group:LABEL;
-                            VMs that share zones:LABEL run in different zones
-  affinity VM...            stay with these VMs
-  host HOST...              run only on one of these hosts, or in zone:NAME; see --level
-  pin [HOST]                never move, or only to this host
-  mode advise|approve|auto  override agent.mode for this VM
-  disks                     copy local disks when migrating
-  private-networks          migrate even if connections on a host-only network break
-  partner VM...             has heavy network traffic with these VMs`
+`
+	for _, kind := range rulekind.Table {
+		text += fmt.Sprintf("  %-26s%s\n", kind.Name+" "+kind.Arguments, kind.Help)
+	}
+
+	return text + `
+A host rule may name zone:NAME. An anti-affinity may name group:LABEL, which keeps the
+VMs with that rule on different hosts, or zones:LABEL, which keeps them in different zones.`
+}
 
 func (c *rulesCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rules [VM]",
 		Short: "List, check or change the placement rules of VMs",
 		Long: `List the rules of all running VMs of the cluster, or of one, as the agent parsed them.
-The table of one VM also has the affinity and anti-affinity of others that name it.
+The table of one VM also has the rules of others that name it.
 
 STATE is "holds", "broken" if the placement violates the rule, "unmatched" if its name
 matches no VM or host, or more than one, or "not-understood". A VM with a rule that is
@@ -62,7 +66,7 @@ not understood does not move.`,
 	}
 	add := c.newChangeCommand("add VM KIND [VALUE...]", "Add rules to a VM", cli.RangeArgs(2, 258),
 		func(rules []api.Rule) api.RuleChange { return api.RuleChange{Add: rules} })
-	add.Long = rulesAddLong
+	add.Long = describeRuleKinds()
 	add.Example = "  headroom rules add web1 anti-affinity group:web\n  headroom rules add db1 host hv2 hv3 --level must-not\n  headroom rules add db1 pin"
 	add.Flags().StringVar(&c.level, "level", "", "must (the default) or should; for hosts also must-not or should-not")
 	cmd.AddCommand(add,
@@ -115,9 +119,9 @@ func (c *rulesCmd) changeRules(ctx context.Context, name string, change api.Rule
 	return c.printRules(ctx, vm.VM, vm.Name)
 }
 
-// bindsVM says whether a rule keeps its VM with or apart from the one with a UUID and a name.
+// bindsVM says whether a rule is about the VM with a UUID and a name.
 func bindsVM(r *api.Rule, id, name string) bool {
-	return r != nil && (r.Kind == "affinity" || r.Kind == "anti-affinity") && (strings.EqualFold(r.Value, id) || strings.EqualFold(r.Value, name))
+	return r != nil && rulekind.Find(r.Kind).Subject == rulekind.VMs && (strings.EqualFold(r.Value, id) || strings.EqualFold(r.Value, name))
 }
 
 // printRules prints the rules of the VM with a UUID, or of all if it is empty. The table also has those of other VMs that bind it.
@@ -135,7 +139,7 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 		} else {
 			cli.WriteRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
 		}
-		for _, r := range rows {
+		for _, r := range ruletext.JoinAlternatives(rows) {
 			rule := display.Absent
 			if r.Rule != nil {
 				rule = r.Rule.String()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/internal/risk"
 )
@@ -142,9 +143,7 @@ func (h *host) updatePeaks() {
 	h.peak = slices.Max(h.peaks[:])
 }
 
-func hasVMRules(n *planner.Need) bool {
-	return len(n.Affinity)+len(n.AntiAffinity)+len(n.PreferNear)+len(n.PreferApart) > 0
-}
+func hasVMRules(n *planner.Need) bool { return n.RuleLists().Count() > 0 }
 
 func appendRuled(ruled, needs []*planner.Need) []*planner.Need {
 	for _, n := range needs {
@@ -205,7 +204,7 @@ func (h *host) whyUnfit(n *planner.Need, p *planner.Policy) string {
 // findAntiAffineVM says which VM here must not share a host with another one; empty: none.
 func (h *host) findAntiAffineVM(n *planner.Need) string {
 	for _, other := range h.listRelated(n) {
-		if len(n.AntiAffinity)+len(other.AntiAffinity) > 0 && !isSameVM(n, other) && n.Excludes(other) {
+		if n.Excludes(other) && !isSameVM(n, other) {
 			return "must not share a host with " + other.Name
 		}
 	}
@@ -215,7 +214,7 @@ func (h *host) findAntiAffineVM(n *planner.Need) string {
 // findCompanion returns the name of a VM here with which another one must stay; empty: there is none.
 func (h *host) findCompanion(n *planner.Need) string {
 	for _, other := range h.listRelated(n) {
-		if len(n.Affinity)+len(other.Affinity) > 0 && n.StaysWith(other) {
+		if n.StaysWith(other) {
 			return other.Name
 		}
 	}
@@ -236,8 +235,9 @@ func (c *Cluster) weighArrival(h *host, d *risk.Demand) float64 {
 type option struct {
 	*host
 	risk        float64 // that the VM adds
-	cost        float64 // the risk, with the price of a crowded host and preferences
+	cost        float64 // the risk, with the price of a crowded host, preferences and partners
 	preferences int     // fulfilled, less those broken
+	partners    int     // the VMs there with which it has much traffic
 	lacksCPUs   bool
 	breaksRule  bool // which a forced drain suspends
 	losesBackup bool
@@ -252,8 +252,9 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 		o.preferences += n.PreferenceForHost(h.rules)
 		o.lacksCPUs = o.lacksCPUs || h.CPUs > 0 && n.VCPUs > h.CPUs && n.Method != planner.MethodRestart
 		for _, other := range h.listRelated(n) {
-			if len(n.PreferNear)+len(n.PreferApart)+len(other.PreferNear)+len(other.PreferApart) > 0 {
-				o.preferences += n.PreferenceFor(other)
+			o.preferences += n.PreferenceFor(other)
+			if n.IsBoundTo(other, rulekind.SaveTraffic) && !isSameVM(n, other) {
+				o.partners++
 			}
 		}
 		if n.HugePageKiB == 0 {
@@ -264,7 +265,8 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 	used := planner.Capacity{CPU: planner.Cores(h.load.Demand.At(risk.CPU, risk.Present)), Memory: h.Memory - h.findMostFree()}
 	crowding := c.policy.CrowdingPrice((h.peak+h.load.Share(risk.Present, demand))/2) + c.policy.PlacementPrice(usable, used, use)
 	crowding += c.priceExcess(h, use.Memory)
-	o.cost = o.risk + float64(crowding) - float64(o.preferences)*float64(c.policy.PreferenceCores)*risk.PresentSeconds
+	saved := planner.Cores(o.preferences)*c.policy.PreferenceCores + planner.Cores(o.partners)*c.policy.PartnerCores
+	o.cost = o.risk + float64(crowding) - float64(saved)*risk.PresentSeconds
 	return o
 }
 

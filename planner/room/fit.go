@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
@@ -112,13 +113,13 @@ func (p *packing) findAntiAffineVM(n *planner.Need, from, h *host) string {
 	if why := h.findAntiAffineVM(n); why != "" {
 		return why
 	}
-	groups := planner.ZoneGroups(n.AntiAffinity)
+	groups := planner.ZoneGroups(n.RuleLists().Select(rulekind.Forbid))
 	if len(groups) == 0 || h.Zone == "" || from != nil && strings.EqualFold(from.Zone, h.Zone) {
 		return ""
 	}
 	for _, mate := range slices.Concat(p.hosts, p.closed) {
 		for _, other := range mate.residents {
-			if strings.EqualFold(mate.Zone, h.Zone) && !isSameVM(n, other) && planner.SharesZoneGroup(other.AntiAffinity, groups) {
+			if strings.EqualFold(mate.Zone, h.Zone) && !isSameVM(n, other) && planner.SharesZoneGroup(other.RuleLists().Select(rulekind.Forbid), groups) {
 				return fmt.Sprintf("must not share a zone with %s, which runs on %s", other.Name, mate.Name)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/internal/rulekind"
 	"headroom/planner"
 )
 
@@ -66,7 +67,8 @@ func (c *Cluster) findTie(u *unit) tie {
 	if len(t.hosts) > 0 || u.companion != nil {
 		return t
 	}
-	return c.tieTo("must stay with a VM that is shut off on %s", func(s *Sheet) bool { return slices.ContainsFunc(u.needs[0].Affinity, s.definesVM) })
+	required := u.needs[0].RuleLists().Select(rulekind.Require)
+	return c.tieTo("must stay with a VM that is shut off on %s", func(s *Sheet) bool { return slices.ContainsFunc(required, s.definesVM) })
 }
 
 // tieTo returns the tie to some hosts. format gets the name of the first.

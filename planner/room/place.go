@@ -187,6 +187,8 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 		out.Reason += "; a rule prefers it"
 	case o.preferences < 0:
 		out.Reason += "; a rule prefers other hosts"
+	case o.partners > 0:
+		out.Reason += "; a traffic partner runs there"
 	}
 	return out
 }

@@ -265,14 +265,16 @@ const maxRules = 256
 
 // Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
 func Outline(n *planner.Need) planner.Need {
-	return planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
+	out := planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
 		Occupied:    n.Occupied,
 		Alias:       CutText(n.Alias, maxText),
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
 		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,
-		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules),
-		Affinity: lists.First(n.Affinity, maxRules), AntiAffinity: lists.First(n.AntiAffinity, maxRules),
-		PreferNear: lists.First(n.PreferNear, maxRules), PreferApart: lists.First(n.PreferApart, maxRules)}
+		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules)}
+
+	out.RuleLists().Assign(n.RuleLists())
+	out.RuleLists().Update(func(names []string) []string { return lists.First(names, maxRules) })
+	return out
 }
 
 // AddSlot notes a slot that the host has granted since it made the sheet.

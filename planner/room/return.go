@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/rulekind"
 	"headroom/planner"
 )
 
@@ -66,7 +67,7 @@ func IsAwayFrom(vm *planner.VM, home planner.HostID) bool {
 // IsForLackOfRoom says whether some refusals might all end if VMs left the host that has made them.
 func IsForLackOfRoom(refusals []planner.Refusal) bool {
 	kinds := []planner.RefusalKind{planner.RefuseMemory, planner.RefuseCPU, planner.RefuseTraffic, planner.RefuseAntiAffinity, planner.RefuseGain}
-	return !slices.ContainsFunc(refusals, func(r planner.Refusal) bool { return !slices.Contains(kinds, r.Kind) })
+	return !slices.ContainsFunc(refusals, func(r planner.Refusal) bool { return !slices.Contains(kinds, r.Kind) || r.Rule == rulekind.Host })
 }
 
 // FindVMInTheWay returns the next VM that has to leave a host so that one of its own can return from another, and

@@ -160,7 +160,8 @@ func (c *Cluster) newArrivals(s Scenario, models modelsOf) *host {
 			for k := 0; vm.Need.VM == s.VMLike && vm.Need.Profile != nil && k < s.VMs; k++ {
 				need := Outline(&vm.Need)
 				need.VM, need.Name = planner.VMID(fmt.Sprintf("%s+%d", need.VM, k+1)), fmt.Sprintf("%s+%d", need.Name, k+1)
-				need.Pin, need.Affinity, need.AntiAffinity = "", nil, nil
+				need.Pin = ""
+				need.RuleLists().DropMandatory()
 				need.Profile = planner.NewProfile(c.now, h.demandOf(vm.Need.Profile))
 				models.vms[need.VM] = vm
 				report.VMs = append(report.VMs, VM{Need: need})
@@ -212,7 +213,8 @@ func (c *Cluster) growVM(vm *VM, factor float64, models modelsOf) []VM {
 		need := &more.Need
 		need.VM = planner.VMID(fmt.Sprintf("%s growth %d of %d", need.VM, k, c.changes))
 		need.Name = fmt.Sprintf("%s-growth-%d", need.Name, k+1)
-		need.Memory, need.Occupied, need.Affinity, need.AntiAffinity = 0, 0, nil, nil
+		need.Memory, need.Occupied = 0, 0
+		need.RuleLists().DropMandatory()
 		need.Profile = c.scaleCPU(risk.Demand{risk.CPU: demand[risk.CPU]}, (factor-own)/copies)
 		models.vms[need.VM] = cmp.Or(models.vms[vm.Need.VM], vm)
 		vms = append(vms, more)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/internal/risk"
 )
@@ -69,13 +70,11 @@ func (u *unit) sumMemory() (sum planner.MiB) {
 }
 
 func (u *unit) staysWith(other *planner.Need) bool {
-	return slices.ContainsFunc(u.needs, func(n *planner.Need) bool {
-		return len(n.Affinity)+len(other.Affinity) > 0 && n.StaysWith(other)
-	})
+	return slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return n.StaysWith(other) })
 }
 
 func (u *unit) hasAffinity() bool {
-	return slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return len(n.Affinity) > 0 })
+	return slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return len(n.RuleLists().Select(rulekind.Require)) > 0 })
 }
 
 // joinByAffinity returns the units with those joined that must stay together. It changes none of them.

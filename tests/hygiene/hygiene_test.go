@@ -123,7 +123,8 @@ var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
 	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts + "actions", commandParts + "top",
 		"headroom/agent/units", commandParts + "text/historytext", commandParts + "allhosts", "headroom/internal/approval", "headroom/internal/natural",
-		"headroom/internal/storagetext", "headroom/internal/agentless"},
+		"headroom/internal/storagetext", "headroom/internal/agentless", "headroom/internal/rulekind", "headroom/internal/ruletext"},
+	"internal/rulekind": {},
 	"internal/rolling": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/finding", "headroom/internal/natural",
 		"headroom/internal/reboot", "headroom/mesh/bounded", "headroom/mesh/durable"},
 	"internal/approval": {"headroom/agent/api", "headroom/agent/names"},

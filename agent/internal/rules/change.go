@@ -11,37 +11,15 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/agent/platform"
+	"headroom/internal/rulekind"
+	"headroom/planner"
 	"headroom/planner/hostname"
 )
 
 const (
-	must      = "must"
-	should    = "should"
-	mustNot   = "must-not"
-	shouldNot = "should-not"
-	pinHere   = "here"
-	group     = "group:"
+	pinHere = planner.PinHere
+	group   = "group:"
 )
-
-// kind says which rules of one kind there can be.
-type kind struct {
-	name     string
-	isSingle bool     // a VM has at most one
-	values   []string // nil: any name
-	implied  string   // the value if none is given
-	levels   []string // the first is implied
-}
-
-var kinds = []kind{
-	{name: "mode", isSingle: true, values: []string{"advise", "approve", "auto"}},
-	{name: "pin", isSingle: true, implied: pinHere},
-	{name: "disks", isSingle: true, values: []string{"move"}, implied: "move"},
-	{name: "private-networks", isSingle: true, values: []string{"leave"}, implied: "leave"},
-	{name: "affinity", levels: []string{must, should}},
-	{name: "anti-affinity", levels: []string{must, should}},
-	{name: "host", levels: []string{must, mustNot, should, shouldNot}},
-	{name: "partner"},
-}
 
 // List returns the rules in a VM's metadata.
 func List(m *platform.Metadata) []api.Rule {
@@ -53,53 +31,62 @@ func List(m *platform.Metadata) []api.Rule {
 			}
 		}
 	}
-	add("mode", "", m.Mode)
-	add("pin", "", m.Pin)
-	if m.MovesDisks {
-		add("disks", "", "move")
+
+	for _, kind := range rulekind.Table {
+		switch {
+		case kind.Subject == rulekind.VMs:
+			for _, level := range kind.Levels {
+				add(kind.Name, level.Name, *m.RuleLists()[level.List]...)
+			}
+		case kind.Name == rulekind.Host:
+			for _, h := range m.Hosts {
+				add(kind.Name, h.Level, h.Host)
+			}
+		case kind.Name == rulekind.Mode:
+			add(kind.Name, "", m.Mode)
+		case kind.Name == rulekind.Pin:
+			add(kind.Name, "", m.Pin)
+		case kind.Name == rulekind.Disks && m.MovesDisks, kind.Name == rulekind.PrivateNetworks && m.LeavesPrivateNetworks:
+			add(kind.Name, "", kind.Implied)
+		}
 	}
-	if m.LeavesPrivateNetworks {
-		add("private-networks", "", "leave")
-	}
-	add("affinity", must, m.Affinity...)
-	add("affinity", should, m.PreferredAffinity...)
-	add("anti-affinity", must, m.AntiAffinity...)
-	add("anti-affinity", should, m.PreferredAntiAffinity...)
-	for _, h := range m.Hosts {
-		add("host", h.Level, h.Host)
-	}
-	add("partner", "", m.Partners...)
 	return out
 }
 
 // storeRules is the inverse of List.
 func storeRules(m *platform.Metadata, list []api.Rule) {
-	m.Mode, m.Pin, m.MovesDisks, m.LeavesPrivateNetworks, m.Hosts, m.Partners = "", "", false, false, nil, nil
-	m.Affinity, m.PreferredAffinity, m.AntiAffinity, m.PreferredAntiAffinity = nil, nil, nil, nil
+	m.Mode, m.Pin, m.MovesDisks, m.LeavesPrivateNetworks, m.Hosts = "", "", false, false, nil
+	m.RuleLists().Update(func([]string) []string { return nil })
+
 	for _, r := range list {
+		kind := rulekind.Find(r.Kind)
 		switch {
-		case r.Kind == "mode":
-			m.Mode = r.Value
-		case r.Kind == "pin":
-			m.Pin = r.Value
-		case r.Kind == "disks":
-			m.MovesDisks = true
-		case r.Kind == "private-networks":
-			m.LeavesPrivateNetworks = true
-		case r.Kind == "affinity" && r.Level == must:
-			m.Affinity = append(m.Affinity, r.Value)
-		case r.Kind == "affinity":
-			m.PreferredAffinity = append(m.PreferredAffinity, r.Value)
-		case r.Kind == "anti-affinity" && r.Level == must:
-			m.AntiAffinity = append(m.AntiAffinity, r.Value)
-		case r.Kind == "anti-affinity":
-			m.PreferredAntiAffinity = append(m.PreferredAntiAffinity, r.Value)
-		case r.Kind == "host":
+		case kind.Subject == rulekind.VMs:
+			stored := m.RuleLists()[kind.FindLevel(r.Level).List]
+			*stored = append(*stored, r.Value)
+		case r.Kind == rulekind.Host:
 			m.Hosts = append(m.Hosts, platform.HostRule{Host: r.Value, Level: r.Level})
-		case r.Kind == "partner":
-			m.Partners = append(m.Partners, r.Value)
+		case r.Kind == rulekind.Mode:
+			m.Mode = r.Value
+		case r.Kind == rulekind.Pin:
+			m.Pin = r.Value
+		case r.Kind == rulekind.Disks:
+			m.MovesDisks = true
+		case r.Kind == rulekind.PrivateNetworks:
+			m.LeavesPrivateNetworks = true
 		}
 	}
+}
+
+// NewPolicy returns the rules in a VM's metadata as the planner takes them.
+func NewPolicy(m *platform.Metadata) planner.VMPolicy {
+	policy := planner.VMPolicy{Mode: planner.Mode(m.Mode), Pin: m.Pin}
+	policy.RuleLists().Assign(m.RuleLists())
+
+	for _, r := range m.Hosts {
+		policy.Hosts = append(policy.Hosts, planner.HostRule{Host: r.Host, Level: planner.RuleLevel(r.Level)})
+	}
+	return policy
 }
 
 // Change changes the rules in a VM's metadata. A new rule replaces one of its kind about the same VM
@@ -131,13 +118,13 @@ func Change(m *platform.Metadata, change api.RuleChange) error {
 		if err != nil {
 			return err
 		}
-		if r.Value = cmp.Or(r.Value, k.implied); r.Value == "" {
-			return fmt.Errorf("%w: %s needs %s", api.ErrInvalid, r.Kind, cmp.Or(names.Choices(k.values), "a name"))
+		if r.Value = cmp.Or(r.Value, k.Implied); r.Value == "" {
+			return fmt.Errorf("%w: %s needs %s", api.ErrInvalid, r.Kind, cmp.Or(names.Choices(k.Values), "a name"))
 		}
 		if why := cmp.Or(whyMisused(r), findContradiction(list, r)); why != "" {
 			return fmt.Errorf("%w: %s: %s", api.ErrInvalid, r, why)
 		}
-		list = slices.DeleteFunc(list, func(old api.Rule) bool { return old.Kind == r.Kind && (k.isSingle || hasSameValue(old, r)) })
+		list = slices.DeleteFunc(list, func(old api.Rule) bool { return old.Kind == r.Kind && (k.IsSingle || hasSameValue(old, r)) })
 		list = append(list, r)
 	}
 	storeRules(m, list)
@@ -147,6 +134,10 @@ func Change(m *platform.Metadata, change api.RuleChange) error {
 	return nil
 }
 
+func findEffect(r api.Rule) rulekind.Effect { return rulekind.FindEffect(r.Kind, r.Level) }
+
+func namesVMs(r api.Rule) bool { return rulekind.Find(r.Kind).Subject == rulekind.VMs }
+
 func isGroupName(word string) bool {
 	return strings.HasPrefix(word, group) || hostname.IsZoneGroup(word)
 }
@@ -154,9 +145,9 @@ func isGroupName(word string) bool {
 // whyMisused says what is wrong with the zone that a rule names; empty: nothing.
 func whyMisused(r api.Rule) string {
 	switch isZone := strings.HasPrefix(strings.ToLower(r.Value), hostname.ZonePrefix); {
-	case hostname.IsZoneGroup(r.Value) && (r.Kind != "anti-affinity" || r.Level != must):
+	case hostname.IsZoneGroup(r.Value) && (!namesVMs(r) || findEffect(r) != rulekind.Forbid):
 		return "zones:LABEL keeps VMs in different zones, and only as an anti-affinity that must hold; a host rule names one zone as zone:NAME"
-	case isZone && r.Kind != "host":
+	case isZone && r.Kind != rulekind.Host:
 		return "only a host rule names a zone; to keep VMs in different zones, give each the anti-affinity zones:LABEL"
 	}
 	return ""
@@ -164,9 +155,10 @@ func whyMisused(r api.Rule) string {
 
 // findContradiction says which rule of a list cannot hold together with a new one; empty: none.
 func findContradiction(list []api.Rule, r api.Rule) string {
-	opposite := map[string]string{"affinity": "anti-affinity", "anti-affinity": "affinity"}[r.Kind]
+	// Traffic is a fact and no wish: replicas have much of it, and still run apart.
+	isWish := func(r api.Rule) bool { return namesVMs(r) && findEffect(r) != rulekind.SaveTraffic }
 	for _, old := range list {
-		if old.Kind == opposite && hasSameValue(old, r) {
+		if isWish(old) && isWish(r) && findEffect(old).Attracts() != findEffect(r).Attracts() && hasSameValue(old, r) {
 			return fmt.Sprintf("the VM has the rule %q: remove that first", old)
 		}
 	}
@@ -174,33 +166,30 @@ func findContradiction(list []api.Rule, r api.Rule) string {
 }
 
 func hasSameValue(a, b api.Rule) bool {
-	return strings.EqualFold(a.Value, b.Value) || a.Kind == "host" && hostname.Same(a.Value, b.Value)
+	return strings.EqualFold(a.Value, b.Value) || a.Kind == rulekind.Host && hostname.Same(a.Value, b.Value)
 }
 
 // readRule returns a rule in the spelling of List.
-func readRule(r api.Rule) (api.Rule, kind, error) {
-	var known []string
-	for _, k := range kinds {
-		known = append(known, k.name)
-	}
+func readRule(r api.Rule) (api.Rule, rulekind.Kind, error) {
+	known := rulekind.ListNames(func(rulekind.Kind) bool { return true })
 	var err error
 	if r.Kind, err = readWord("kind of rule", r.Kind, known); err != nil {
-		return r, kind{}, err
+		return r, rulekind.Kind{}, err
 	}
-	k := kinds[slices.Index(known, r.Kind)]
+	k := rulekind.Find(r.Kind)
 	r.Value = strings.TrimSpace(r.Value)
 	switch lower := strings.ToLower(r.Value); {
-	case k.values != nil && r.Value != "":
-		if r.Value, err = readWord(r.Kind, r.Value, k.values); err != nil {
+	case k.Values != nil && r.Value != "":
+		if r.Value, err = readWord(r.Kind, r.Value, k.Values); err != nil {
 			return r, k, err
 		}
-	case r.Kind == "pin" && (lower == pinHere || lower == "true" || lower == "yes"):
+	case r.Kind == rulekind.Pin && (lower == pinHere || lower == "true" || lower == "yes"):
 		r.Value = pinHere
 	case isGroupName(lower):
 		r.Value = lower
 	}
-	if k.levels != nil {
-		r.Level, err = readWord("level", cmp.Or(r.Level, must), k.levels)
+	if levels := k.ListLevels(); levels != nil {
+		r.Level, err = readWord("level", cmp.Or(r.Level, levels[0]), levels)
 	} else if r.Level != "" {
 		err = fmt.Errorf("%w: %s has no level", api.ErrInvalid, r.Kind)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/internal/rulekind"
 	"headroom/planner/hostname"
 )
 
@@ -99,13 +100,11 @@ func Check(hosts []Host, only string) []api.CheckedRule {
 }
 
 func (c *cluster) checkRule(vm placed, r api.Rule) (state, note string) {
-	switch r.Kind {
-	case "affinity", "anti-affinity", "partner":
+	switch subject := rulekind.Find(r.Kind).Subject; {
+	case subject == rulekind.VMs:
 		return c.checkVMRule(vm, r)
-	case "host", "pin":
-		if r.Kind == "host" || r.Value != pinHere {
-			return c.checkHostRule(vm, r)
-		}
+	case subject == rulekind.Hosts && (r.Kind != rulekind.Pin || r.Value != pinHere):
+		return c.checkHostRule(vm, r)
 	}
 	return api.RuleHolds, ""
 }
@@ -125,7 +124,7 @@ func (c *cluster) checkHostRule(vm placed, r api.Rule) (state, note string) {
 		}
 	}
 	switch isZone := strings.HasPrefix(strings.ToLower(r.Value), hostname.ZonePrefix); {
-	case isZone && r.Kind == "pin":
+	case isZone && r.Kind == rulekind.Pin:
 		return api.RuleUnmatched, "a pin names one host: give a host rule for a zone"
 	case isZone && len(named) == 0:
 		return api.RuleUnmatched, "no host has this mesh.zone" + c.suggest(r.Value, c.hostNames)
@@ -134,26 +133,26 @@ func (c *cluster) checkHostRule(vm placed, r api.Rule) (state, note string) {
 	case len(named) > 1 && !isZone:
 		return api.RuleUnmatched, "it matches each of " + strings.Join(named, ", ") + ": give the full name or the ID"
 	}
-	holds := !vm.host.isNamed(r.Value)
-	if r.Level != mustNot && r.Level != shouldNot { // one of several such hosts is enough
-		holds = slices.ContainsFunc(vm.Rules, func(o api.Rule) bool {
-			return o.Kind == r.Kind && o.Level == r.Level && vm.host.isNamed(o.Value)
-		})
+
+	if vm.host.isNamed(r.Value) == findEffect(r).Attracts() {
+		return api.RuleHolds, ""
 	}
-	if !holds {
-		return api.RuleBroken, "it runs on " + vm.host.Name
+
+	isMet := func(o api.Rule) bool { return o.Kind == r.Kind && o.Level == r.Level && vm.host.isNamed(o.Value) }
+	if rulekind.HasAlternatives(r.Kind, r.Level) && slices.ContainsFunc(vm.Rules, isMet) {
+		return api.RuleHolds, "it runs on " + vm.host.Name + ", which is an alternative"
 	}
-	return api.RuleHolds, ""
+	return api.RuleBroken, "it runs on " + vm.host.Name
 }
 
 func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
-	word := strings.ToLower(r.Value)
+	word, effect := strings.ToLower(r.Value), findEffect(r)
 	isGroup, named := isGroupName(word), c.vms[word]
 	if why := whyMisused(r); why != "" {
 		return api.RuleUnmatched, why
 	}
 	if isGroup {
-		if r.Kind == "partner" || r.Kind == "affinity" && r.Level == must {
+		if !effect.TakesGroups() {
 			return api.RuleUnmatched, "groups count for anti-affinity and preferences only: name the VMs"
 		}
 		named = c.groups[api.Rule{Kind: r.Kind, Level: r.Level, Value: word}]
@@ -164,14 +163,18 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 		return api.RuleUnmatched, c.whyNoVM(r.Value, isGroup, len(named) > 0)
 	case !isGroup && slices.ContainsFunc(others, func(o placed) bool { return o.VM != others[0].VM }):
 		note = fmt.Sprintf("it matches %d VMs; to name only one, give its UUID", len(others))
-		if r.Kind == "affinity" && slices.ContainsFunc(others, func(o placed) bool { return o.host == vm.host }) {
+		if effect.Attracts() && slices.ContainsFunc(others, func(o placed) bool { return o.host == vm.host }) {
 			return api.RuleHolds, note
 		}
 	}
 	for _, o := range others {
-		if together := o.host == vm.host; r.Kind == "anti-affinity" && together {
+		switch together := o.host == vm.host; {
+		case together == effect.Attracts():
+		case together:
 			return api.RuleBroken, o.Name + " runs on " + o.host.Name + " too"
-		} else if r.Kind == "affinity" && !together {
+		case effect == rulekind.SaveTraffic: // it only sets a price
+			return api.RuleHolds, cmp.Or(note, o.Name+" runs on "+o.host.Name)
+		default:
 			return api.RuleBroken, o.Name + " runs on " + o.host.Name
 		}
 		if zone := vm.host.Zone; hostname.IsZoneGroup(word) && zone != "" && strings.EqualFold(o.host.Zone, zone) {

@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/platform"
+	"headroom/internal/rulekind"
 )
 
 // NoteOrigin records where the rules are written that changed adds to those of a guest.
@@ -30,7 +31,7 @@ func Describe(dom *platform.Domain) api.VMRules {
 		Rules: List(&dom.Metadata), Origins: dom.RuleOrigins, Problem: dom.Metadata.RulesProblem,
 	}
 
-	pin := api.Rule{Kind: "pin", Value: pinHere}
+	pin := api.Rule{Kind: rulekind.Pin, Value: pinHere}
 	if dom.IgnoredBy != "" && !slices.Contains(described.Rules, pin) {
 		described.Rules = append(described.Rules, pin)
 		described.Origins = map[string]string{pin.String(): dom.IgnoredBy}

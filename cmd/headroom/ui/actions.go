@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/actions"
+	"headroom/internal/rulekind"
 )
 
 // askBody is the question before an order.
@@ -30,18 +32,26 @@ type askBody struct {
 type choice struct{ Value, Text string }
 
 var (
-	ruleKinds = []choice{
-		{"anti-affinity", "anti-affinity: never share a host with these VMs"},
-		{"affinity", "affinity: stay with these VMs"},
-		{"host", "host: run on one of these hosts"},
-		{"pin", "pin: never move, or only to this host"},
-		{"mode", "mode: advise, approve or auto"},
-		{"disks", "disks: copy local disks when migrating"},
-		{"private-networks", "private-networks: migrate even if connections break"},
-		{"partner", "partner: has heavy network traffic with these VMs"},
-	}
+	ruleKinds  = listRuleKinds()
 	ruleLevels = []choice{{"", "must"}, {"should", "should"}, {"must-not", "must not (hosts only)"}, {"should-not", "should not (hosts only)"}}
 )
+
+// listRuleKinds returns the kinds of rule, beginning with the most common: the one that keeps VMs apart.
+func listRuleKinds() (out []choice) {
+	for _, kind := range rulekind.Table {
+		option := choice{kind.Name, kind.Name + ": " + kind.Help}
+		if len(kind.Values) > 1 {
+			option.Text = kind.Name + ": " + strings.Join(kind.Values, ", ")
+		}
+
+		if kind.Levels[0].Effect == rulekind.Forbid {
+			out = append([]choice{option}, out...)
+		} else {
+			out = append(out, option)
+		}
+	}
+	return out
+}
 
 // readArguments reads the address of a question, or its form.
 func readArguments(form url.Values) actions.Arguments {

@@ -13,6 +13,7 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/ruletext"
 )
 
 // vmBody is the page of one VM.
@@ -103,14 +104,19 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 
 // listRules returns the rules of the VM with a UUID.
 func listRules(all []api.CheckedRule, vm string, reach actions.Reach, target actions.Arguments) (out []ruleLine) {
-	for _, r := range all {
+	for _, r := range ruletext.JoinAlternatives(all) {
 		if r.VM != vm {
 			continue
 		}
-		line := ruleLine{CheckedRule: &r}
-		if r.Rule != nil {
-			target.Rule = *r.Rule
-			line.Actions = offerAction(reach, "Remove…", actions.RemoveRule, target)
+
+		line := ruleLine{CheckedRule: &r.CheckedRule}
+		for _, part := range r.Parts {
+			label := "Remove…"
+			if len(r.Parts) > 1 {
+				label = "Remove " + part.Value + "…"
+			}
+			target.Rule = part
+			line.Actions = append(line.Actions, offerAction(reach, label, actions.RemoveRule, target)...)
 		}
 		out = append(out, line)
 	}

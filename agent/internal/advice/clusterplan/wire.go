@@ -253,7 +253,7 @@ func decodeVMs(now time.Time, body []byte, after planner.VMID) (vms []planner.VM
 
 func isPlausible(vm *planner.VM) bool {
 	p := &vm.Policy
-	rules := len(p.Affinity) + len(p.AntiAffinity) + len(p.PreferNear) + len(p.PreferApart) + len(p.Hosts) + len(p.Partners)
+	rules := p.RuleLists().Count() + len(p.Hosts)
 	isLiveOrStays := vm.Method == planner.MethodLive || vm.IsContainer() && vm.Unmovable != "" // a plan restarts no guest
 	return isLiveOrStays && rules <= maxRules && isAmount(float64(vm.Memory)) && isAmount(float64(vm.NowCPU))
 }

@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/hostname"
 	"headroom/planner/room"
@@ -42,7 +43,8 @@ func (p *placing) checkNames(r *api.PlaceRequest, need *planner.Need) error {
 			}
 		}
 	}
-	for _, word := range slices.Concat(need.Affinity, need.AntiAffinity) {
+	lists := need.RuleLists()
+	for _, word := range slices.Concat(lists.Select(rulekind.Require), lists.Select(rulekind.Forbid)) {
 		if p.isVMOrGroup(word, vms) || need.Name != "" && strings.HasPrefix(word, need.Name+"-") {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
+	"headroom/internal/rulekind"
 	"headroom/planner"
 )
 
@@ -50,7 +51,7 @@ func readRules(dom *platform.Domain, in *instance) {
 func namesVM(kind, value string) bool {
 	const uuidLength = 36
 	isUUID := len(value) == uuidLength && strings.Count(value, "-") == 4
-	return (kind == "affinity" || kind == "anti-affinity" || kind == "partner") && !strings.Contains(value, ":") && !isUUID
+	return rulekind.Find(kind).Subject == rulekind.VMs && !strings.Contains(value, ":") && !isUUID
 }
 
 // qualifyName returns the full name of a VM that a rule names. A name without a project is of the

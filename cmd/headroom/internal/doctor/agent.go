@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/ruletext"
 )
 
 // AgentCheck names the check of whether the agent runs and may move VMs.
@@ -82,13 +83,13 @@ func warnOfStuckVMs(list []api.VM) (out []Finding) {
 
 // FindRuleProblems returns the rules of this host's VMs that need a warning. An agent that cannot
 // tell them has none.
-func FindRuleProblems(ctx context.Context, client *api.Client) ([]api.CheckedRule, error) {
+func FindRuleProblems(ctx context.Context, client *api.Client) ([]ruletext.Line, error) {
 	status, err := client.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	report, err := client.CheckRules(ctx, status.HostID)
-	return slices.DeleteFunc(report.Rules, func(r api.CheckedRule) bool { return r.Warning() == "" }), err
+	return slices.DeleteFunc(ruletext.JoinAlternatives(report.Rules), func(r ruletext.Line) bool { return r.Warning() == "" }), err
 }
 
 // CheckRules returns the findings about the rules of this host's VMs, or of the one with a UUID.
