@@ -121,11 +121,14 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	site.runCase("random writer", func(s storageSite) { // the link carries the whole disk in 14 seconds
 		s.mustRun(0, startRandomWriter+"; slow_link; await 'virsh domblkstat app vda | grep \"wr_req [1-9]\"'; move app h1 --allow-throttling")
 	})
+	// QEMU stops only once the mirror has caught up, and answers nothing meanwhile. On the slow link, that would
+	// coincide with the agent's abort after migration.no_progress.
 	site.runCase("power-off during the copy", func(s storageSite) {
 		s.mustRun(0, `image app.qcow2 1 32M; define app; virsh autostart app; virsh start app; slow_link
 			migrate app h1
 			await_mirror
-			virsh qemu-monitor-command app --hmp 'o /h 0x604 0x2000' # ACPI
+			virsh qemu-monitor-command app --hmp 'o /h 0x604 0x2000' & # ACPI
+			sleep 2; tc qdisc change dev eth0 root tbf rate 100mbit burst 64k latency 50ms; wait $!
 			await 'virsh domstate app | grep "shut off"'; tc qdisc del dev eth0 root
 			await 'virsh list --all --autostart | grep app'
 			headroom drain --with-disks --offline --delete-source --wait --timeout 100s
