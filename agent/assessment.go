@@ -20,6 +20,7 @@ import (
 	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/internal/agentless"
+	"headroom/internal/verdict"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -65,6 +66,8 @@ func assessCluster(ctx context.Context, r agentless.Request, recorded *recording
 	}
 	doubts, err := s.recheckWithUnclearMemory(ctx, r.Scenario, &out.Capacity)
 	out.Findings.Unknowns = slices.Concat(out.Findings.Unknowns, doubts, s.doubtEstimatedPeaks(&out.Capacity))
+	out.Capacity.Verdict = verdict.JudgeAgentlessFailover(&out)
+	out.Capacity.Risks = verdict.JudgeAgentlessRisks(&out, false)
 	return out, cmp.Or(ctx.Err(), err)
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -54,7 +53,7 @@ func (a *Agent) openHealth() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log, Publish: a.events.Publish,
 		Interval: interval, LacksData: func() bool { return !a.view.Load().Host.Complete },
 		FindProblems: checker.findProblems, FindDamage: a.findDamage, DescribeHost: a.describeForHealth, Notify: a.notifier.Enqueue,
-		ListSleepingHosts: func() []api.Sleeper { return a.source.Power().Sleepers },
+		ListSleepingHosts: func() []api.Sleeper { return a.source.Power().Sleepers }, IsRolling: func() bool { return a.source.IsRolling() },
 	})
 	return err
 }
@@ -114,6 +113,7 @@ type hostChecker struct {
 	drainGuests int
 	brokenRules findings
 	hungVMs     health.HungVMFinder
+	membership  membershipWatch
 	proposedVM  planner.VMID // of the latest advice or request for approval
 }
 
@@ -131,7 +131,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 		found = append(found, c.findReliefAboveCeiling(now)...)
 	}
 	found = append(found, a.notifier.FindProblems()...)
-	found = append(found, c.findMissingData(now)...)
+	found = append(found, c.findBlindSpots(now)...)
 	if why := a.gate.WhyUnstable(); why != "" {
 		found.add(health.HostUnstable, why)
 	}
@@ -141,27 +141,6 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 	for _, orphan := range a.source.Orphans() {
 		text := fmt.Sprintf("the migration of %s is stuck in state %q, with %s", cmp.Or(orphan.Name, orphan.VM), orphan.State, orphan.Peer)
 		found.addAbout(health.MigrationStuck, orphan.VM, text)
-	}
-	unmeasured := 0
-	for i := range now.VMs {
-		if now.VMs[i].OverLimit {
-			unmeasured++
-		}
-	}
-	if unmeasured > 0 {
-		found.add(health.SamplerLimit, fmt.Sprintf("the sampler is at its limit, and does not measure %d of its VMs", unmeasured))
-	}
-	return found
-}
-
-// findMissingData leaves out what findDamage reports.
-func (c *hostChecker) findMissingData(now *view.View) (found findings) {
-	reported := 0
-	if _, isFull := c.a.findDiskShortage(); isFull {
-		reported++
-	}
-	if len(now.Host.Missing) > reported && c.a.checkJournal() == nil {
-		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
 	}
 	return found
 }
@@ -249,6 +228,9 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
 		"events.notify_url_file":    "not set",
 	}}
+	if a.findLoweredMode() != nil { // that is a problem of its own, or a maintenance
+		delete(facts.Settings, "agent.mode")
+	}
 	if settings.Events.NotifyURLFile != "" { // a host without a target depends on its peers
 		facts.Settings["events.notify_url_file"] = "set"
 	}
@@ -263,6 +245,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		facts.Votes = a.hostInfo().Votes
 	}
 	facts.Ceph = a.shutdown.DescribeCeph()
+	facts.UnknownRunway = a.failover.WhyRunwayStaysUnknown()
 	if r := a.failover.LatestRunway(); r != nil {
 		facts.HasRunwayTimedOut = r.TimedOut == api.RunwayPartDates
 		if r.State == api.RunwayEnds && time.Until(r.Trends[0].EndsAt) < shortRunway {

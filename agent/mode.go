@@ -39,6 +39,23 @@ func (a *Agent) findModeOverride() modeOverride {
 	return a.mode.Load()[modeKey]
 }
 
+// findSetMode returns the mode that the configuration or an operator has set.
+func (a *Agent) findSetMode(s *settings) planner.Mode {
+	if override := a.findModeOverride(); override.appliesTo(&s.config.Agent) {
+		return override.Mode
+	}
+	return s.policy.Mode
+}
+
+// findLoweredMode returns nil while the mode that was set is in effect.
+func (a *Agent) findLoweredMode() *api.LoweredMode {
+	set, cause := a.findSetMode(a.settings.Load()), a.hostInfo().AdviseOnly
+	if cause == "" || set == planner.ModeAdvise {
+		return nil
+	}
+	return &api.LoweredMode{Set: string(set), Cause: cause}
+}
+
 // dropOutdatedMode keeps an override from returning when the file is changed back.
 func (a *Agent) dropOutdatedMode() {
 	a.mode.Edit(func(all map[string]modeOverride) {

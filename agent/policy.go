@@ -42,9 +42,8 @@ func (a *Agent) policy() planner.Policy {
 	if a.isManaged {
 		p = managedPolicy(s, a.hostInfo())
 	}
-	if override := a.findModeOverride(); override.appliesTo(&s.config.Agent) {
-		p.Mode = override.Mode
-	}
+
+	p.Mode = a.findSetMode(s)
 	if a.hostInfo().AdviseOnly != "" {
 		p.Mode = planner.ModeAdvise
 	}

@@ -123,6 +123,13 @@ type Reservations struct {
 // Capacity says whether the cluster's VMs fit for a week without one of its hosts or zones.
 type Capacity struct {
 	At time.Time `json:"at"`
+	// Verdict says whether N+1 holds. Unlike Fits, it covers zones and what the agents cannot measure. An earlier release has no verdicts.
+	Verdict Verdict `json:"verdict,omitzero"`
+	// Risks says whether this answer shows any risk.
+	Risks Verdict `json:"risks,omitzero"`
+	// Health and Problems are as in ClusterReport.
+	Health   Verdict         `json:"health,omitzero"`
+	Problems []HealthProblem `json:"problems,omitempty"`
 	// The cluster can tolerate the failure of any single host, and all hosts are reachable.
 	Fits  bool      `json:"fits"`
 	Hosts []Loss    `json:"hosts"`

@@ -14,6 +14,15 @@ type Mode struct {
 	// Configured is agent.mode, and IsLocked is agent.lock_mode.
 	Configured string `json:"configured"`
 	IsLocked   bool   `json:"locked"` // agent.lock_mode
+	// Lowered is absent while the mode in effect is the one that was set.
+	Lowered *LoweredMode `json:"lowered,omitempty"`
+}
+
+// LoweredMode says why a host only advises, although a higher mode was set.
+type LoweredMode struct {
+	// Set is the mode that returns once the cause has ended.
+	Set   string `json:"set"`
+	Cause string `json:"cause"`
 }
 
 // ModeRequest sets the mode of a host.

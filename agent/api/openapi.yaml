@@ -1954,6 +1954,11 @@ components:
           items:
             $ref: '#/components/schemas/Consumer'
           type: array
+        incidents:
+          description: incidents has the worst one of each guest in the last week of the period, the one with most lost time first.
+          items:
+            $ref: '#/components/schemas/GuestIncident'
+          type: array
         slow_storages:
           description: slow_storages are the shared storages to which VMs lost a noticeable share of their time.
           items:
@@ -2041,6 +2046,22 @@ components:
         at:
           format: date-time
           type: string
+        verdict:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: verdict says whether N+1 holds. Unlike fits, it covers zones and what the agents cannot measure. An earlier release has no verdicts.
+        risks:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: risks says whether this answer shows any risk.
+        health:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: health and problems are as in ClusterReport.
+        problems:
+          items:
+            $ref: '#/components/schemas/HealthProblem'
+          type: array
         fits:
           description: The cluster can tolerate the failure of any single host, and all hosts are reachable.
           type: boolean
@@ -2157,8 +2178,16 @@ components:
           type: string
         pause:
           $ref: '#/components/schemas/Pause'
+        capacity:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: capacity says whether every host has enough capacity, now and by its forecasts. An earlier release has no verdicts.
+        health:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: health is the verdict of health.
         problems:
-          description: problems are as in Health.
+          description: problems are as in health.
           items:
             $ref: '#/components/schemas/HealthProblem'
           type: array
@@ -2282,6 +2311,10 @@ components:
           allOf:
           - $ref: '#/components/schemas/Assessment'
           description: assessment is absent if the answering agent is of an earlier release.
+        health:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: health is the verdict of health. It is absent if the answering agent is of an earlier release.
         problems:
           description: problems are the open warnings and critical problems, the most severe first.
           items:
@@ -2368,6 +2401,9 @@ components:
           type: number
         loss:
           $ref: '#/components/schemas/LostTime'
+        loss_measured_s:
+          description: loss_measured_s is for how long the largest part of loss was measured. An earlier release leaves it out.
+          type: number
       required:
       - id
       - name
@@ -3371,6 +3407,34 @@ components:
             $ref: '#/components/schemas/GrowingVM'
           type: array
       type: object
+    GuestIncident:
+      description: GuestIncident is an unbroken time in which a guest lost a tenth of its time or more.
+      properties:
+        vm:
+          type: string
+        name:
+          type: string
+        host:
+          type: string
+        from:
+          format: date-time
+          type: string
+        lasted_s:
+          description: lasted_s is its length, and share the mean share of that time which the guest lost.
+          type: number
+        share:
+          type: number
+        resource:
+          type: string
+      required:
+      - vm
+      - name
+      - host
+      - from
+      - lasted_s
+      - share
+      - resource
+      type: object
     Handover:
       description: Handover says what the maintenance mode of the platform's HA manager would do after a drain.
       properties:
@@ -3418,6 +3482,10 @@ components:
     Health:
       description: Health is the list of the cluster's problems.
       properties:
+        verdict:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: verdict says whether the cluster is healthy. It is absent if the agent is of an earlier release.
         checked_at:
           description: checked_at is zero until the agent has checked the cluster, some seconds after its start.
           format: date-time
@@ -4171,6 +4239,18 @@ components:
       - disk
       - network
       type: object
+    LoweredMode:
+      description: LoweredMode says why a host only advises, although a higher mode was set.
+      properties:
+        set:
+          description: set is the mode that returns once the cause has ended.
+          type: string
+        cause:
+          type: string
+      required:
+      - set
+      - cause
+      type: object
     Member:
       description: 'Member is one host of the cluster. Status is its gossip status, which cannot tell a stopped agent from a departed host: use HostState.'
       properties:
@@ -4558,6 +4638,10 @@ components:
         locked:
           description: agent.lock_mode
           type: boolean
+        lowered:
+          allOf:
+          - $ref: '#/components/schemas/LoweredMode'
+          description: lowered is absent while the mode in effect is the one that was set.
       required:
       - mode
       - configured
@@ -5174,6 +5258,9 @@ components:
           nullable: true
           type: number
         is_container:
+          type: boolean
+        starting:
+          description: starting is true if its demand is not known yet because it has just started or arrived.
           type: boolean
         peak_memory_mib:
           description: peak_memory_mib is what a container counts for in N+1, drains and leases.
@@ -6551,8 +6638,16 @@ components:
           items:
             type: string
           type: array
+        mode_lowered:
+          allOf:
+          - $ref: '#/components/schemas/LoweredMode'
+          description: mode_lowered is as in mode.
+        health:
+          allOf:
+          - $ref: '#/components/schemas/Verdict'
+          description: health is the verdict of health. It is absent if the agent is of an earlier release.
         problems:
-          description: problems are those of the whole cluster, as in Health.
+          description: problems are those of the whole cluster, as in health.
           items:
             $ref: '#/components/schemas/HealthProblem'
           type: array
@@ -7182,4 +7277,46 @@ components:
       - waits
       - p99_us
       - longest_us
+      type: object
+    Verdict:
+      description: 'Verdict answers one question about the cluster. OK needs current evidence: what could not be seen makes it unknown.'
+      properties:
+        state:
+          enum:
+          - ok
+          - not_ok
+          - unknown
+          type: string
+        causes:
+          description: causes has what is wrong, the most urgent first, and then what is unknown. It is empty exactly if the state is ok.
+          items:
+            $ref: '#/components/schemas/VerdictCause'
+          type: array
+      required:
+      - state
+      type: object
+    VerdictCause:
+      description: VerdictCause is one reason why a verdict is not plainly OK.
+      properties:
+        code:
+          description: code is that of a health problem, or one of those in the troubleshooting guide's table of verdicts. A later release may add more.
+          type: string
+        unknown:
+          description: unknown is true if it hides the answer, and false if it is the answer.
+          type: boolean
+        host:
+          type: string
+        subject:
+          description: subject names the guest, the resource or the storage.
+          type: string
+        at:
+          description: At is when it began, or is expected.
+          format: date-time
+          type: string
+        text:
+          description: text has whole sentences.
+          type: string
+      required:
+      - code
+      - text
       type: object

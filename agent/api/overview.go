@@ -25,6 +25,10 @@ type Cluster struct {
 	Name    string    `json:"name"`
 	AskedBy string    `json:"asked_by"` // the host that asked the others
 	Pause   Pause     `json:"pause"`
+	// Capacity says whether every host has enough capacity, now and by its forecasts. An earlier release has no verdicts.
+	Capacity Verdict `json:"capacity,omitzero"`
+	// Health is the verdict of Health.
+	Health Verdict `json:"health,omitzero"`
 	// Problems are as in Health.
 	Problems []HealthProblem `json:"problems,omitempty"`
 	// Rolling is as in Status.
@@ -145,6 +149,8 @@ type OverviewVM struct {
 	Loss         *LostTime `json:"loss,omitempty"`
 	PeakP90Cores *float64  `json:"peak_p90_cores"` // within the next minutes
 	IsContainer  bool      `json:"is_container,omitempty"`
+	// IsStarting is true if its demand is not known yet because it has just started or arrived.
+	IsStarting bool `json:"starting,omitempty"`
 	// PeakMemoryMiB is what a container counts for in N+1, drains and leases.
 	PeakMemoryMiB float64 `json:"peak_memory_mib,omitempty"`
 }

@@ -22,6 +22,8 @@ type ClusterReport struct {
 	Hosts []HostReport `json:"hosts"` // sorted by name
 	// Assessment is absent if the answering agent is of an earlier release.
 	Assessment *Assessment `json:"assessment,omitempty"`
+	// Health is the verdict of Health. It is absent if the answering agent is of an earlier release.
+	Health Verdict `json:"health,omitzero"`
 	// Problems are the open warnings and critical problems, the most severe first.
 	Problems []HealthProblem `json:"problems,omitempty"`
 }

@@ -53,8 +53,8 @@ func (c Capacity) HoldsAtMeasuredUse() bool {
 	return len(short) > 0 && len(c.Silent)+len(c.Unplaced)+len(c.NeededForQuorum) == 0 && !slices.ContainsFunc(c.Hosts, lacksMore)
 }
 
-// Summary says in one sentence whether the cluster can lose a host, and a zone.
-func (c Capacity) Summary() string {
+// findFailoverFault returns why the simulated failures do not prove N+1; no code: they do.
+func (c Capacity) findFailoverFault() (code CauseCode, sentence string) {
 	needed, zones := c.listShortHosts(), c.listShortZones()
 	var tied []string
 	guests := 0
@@ -66,28 +66,30 @@ func (c Capacity) Summary() string {
 	}
 	switch {
 	case len(c.Silent) > 0:
-		return fmt.Sprintf("N+1 unknown: only %d of %d hosts have answered.", len(c.Hosts), len(c.Hosts)+len(c.Silent))
+		return CauseHostMissing, fmt.Sprintf("N+1 unknown: only %d of %d hosts have answered.", len(c.Hosts), len(c.Hosts)+len(c.Silent))
 	case slices.ContainsFunc(c.Hosts, func(l Loss) bool { return l.HasTimedOut }):
-		return "N+1 unknown: the hosts have not checked all VMs within the time limit. Run `headroom health` to look for slow hosts or storage."
+		return CauseTimedOut, "N+1 unknown: the hosts have not checked all VMs within the time limit. " +
+			"Run `headroom health` to look for slow hosts or storage."
 	case len(c.Unplaced) > 0:
-		return fmt.Sprintf("N+1 not met: even with all hosts up, there is no place for %s.", plural.Count(len(c.Unplaced), "VM"))
+		return CauseFailoverLost, fmt.Sprintf("N+1 not met: even with all hosts up, there is no place for %s.", plural.Count(len(c.Unplaced), "VM"))
 	case len(needed) == 0 && len(c.NeededForQuorum) > 0:
-		return "N+1 not met: the failure of a single host can cost the cluster its quorum."
+		return CauseFailoverLost, "N+1 not met: the failure of a single host can cost the cluster its quorum."
 	case len(needed) == 0 && len(zones) > 0:
-		return "N+1 not met for zones: the cluster cannot tolerate the failure of " + names.ListFew(zones) + "."
+		return CauseFailoverLost, "N+1 not met for zones: the cluster cannot tolerate the failure of " + names.ListFew(zones) + "."
 	case len(needed) == 0 && len(tied) > 0 && len(tied) == guests:
-		return "N+1 holds for no guest: a pin, a host rule, anti-affinity, or local disks or devices tie each one to its host."
+		return CauseVMTiedToHost, "N+1 holds for no guest: a pin, a host rule, anti-affinity, or local disks or devices tie each one to its host."
 	case len(needed) == 0 && len(tied) > 0:
-		return "N+1 holds except for VMs that a pin, a host rule, anti-affinity, or local disks or devices tie to their hosts: " + names.ListFew(tied) + "."
+		return CauseVMTiedToHost, "N+1 holds except for VMs that a pin, a host rule, anti-affinity, or local disks or devices tie to their hosts: " +
+			names.ListFew(tied) + "."
 	case len(needed) == 0:
-		return "N+1 OK: the cluster can tolerate the failure of any single host."
+		return "", ""
 	case c.HoldsAtMeasuredUse():
-		return "N+1 holds only at measured use: after the failure of " + names.ListFew(needed) +
+		return CauseFailoverLost, "N+1 holds only at measured use: after the failure of " + names.ListFew(needed) +
 			", its guests do not fit if they boot at full size, as Windows does."
 	case len(needed) > 3:
-		return fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed))
+		return CauseFailoverLost, fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed))
 	}
-	return "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "."
+	return CauseFailoverLost, "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "."
 }
 
 // ExplainQuorum names the hosts that the quorum needs, and the remedy; nothing if there are none.
@@ -145,7 +147,7 @@ func (c Capacity) Explain() (sentences []string) {
 			"which cannot fail over regardless of capacity: "+names.ListFew(bound)+".")
 	}
 	if c.OtherGuests > 0 {
-		sentences = append(sentences, fmt.Sprintf("Unmeasured containers and unmanaged VMs, which this check does not cover: %d.", c.OtherGuests))
+		sentences = append(sentences, c.describeOtherGuests())
 	}
 	if c.YoungVMs > 0 {
 		sentences = append(sentences, fmt.Sprintf("VMs that were measured for less than a week: %d. Their peaks may be unknown.", c.YoungVMs))
@@ -155,6 +157,10 @@ func (c Capacity) Explain() (sentences []string) {
 			"They count with the most memory that they have used so far.", c.YoungContainers))
 	}
 	return append(sentences, c.Notes...)
+}
+
+func (c Capacity) describeOtherGuests() string {
+	return fmt.Sprintf("Unmeasured containers and unmanaged VMs, which this check does not cover: %d.", c.OtherGuests)
 }
 
 // DescribeScarcest says what runs out first.

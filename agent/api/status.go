@@ -23,6 +23,10 @@ type Status struct {
 	// Ready is true when the agent may plan; NotReady says why it may not.
 	Ready    bool     `json:"ready"`
 	NotReady []string `json:"not_ready"`
+	// Lowered is as in Mode.
+	Lowered *LoweredMode `json:"mode_lowered,omitempty"`
+	// Health is the verdict of Health. It is absent if the agent is of an earlier release.
+	Health Verdict `json:"health,omitzero"`
 	// Problems are those of the whole cluster, as in Health.
 	Problems []HealthProblem `json:"problems,omitempty"`
 

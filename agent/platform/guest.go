@@ -9,6 +9,8 @@ type OtherGuest struct {
 	Reason string
 	// Advice says how an operator moves it, with HOST for the destination, or what else to do.
 	Advice string
+	// IsHidden is true for a running guest of the platform that the agent has no privilege to see.
+	IsHidden bool
 }
 
 // GuestKind says why a guest does not migrate live.

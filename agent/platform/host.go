@@ -11,6 +11,8 @@ type HostInfo struct {
 	// Maintenance is why the host takes no VM, AdviseOnly why the planner must move none, and
 	// Unready why nothing can be planned. Empty: there is no such reason.
 	Maintenance, AdviseOnly, Unready string
+	// LostPrivileges are those that the agent needs, had at some time since its start, and lacks now.
+	LostPrivileges []string `json:"-"`
 	// WhyStaysOn is why the host must not be switched off, such as a role in its manager; empty: there is no such reason.
 	WhyStaysOn string
 	// SpareVotes is how many hosts, this one first, can go offline while the platform keeps its quorum; nil: no other

@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/internal/verdict"
 )
 
 // CapacityIf checks N+1 and the runway after a change to the cluster.
@@ -14,7 +15,22 @@ func (s *Source) CapacityIf(ctx context.Context, scenario api.Scenario) (api.Cap
 	if s.failover == nil {
 		return api.Capacity{}, fmt.Errorf("capacity planning: %w", api.ErrNotFound)
 	}
-	return s.failover.CapacityIf(ctx, scenario)
+	return s.addVerdicts(s.failover.CapacityIf(ctx, scenario))
+}
+
+// Capacity checks N+1 and the runway.
+func (s *Source) Capacity(ctx context.Context) (api.Capacity, error) {
+	return s.addVerdicts(s.RoomSource.Capacity(ctx))
+}
+
+func (s *Source) addVerdicts(c api.Capacity, err error) (api.Capacity, error) {
+	if err != nil {
+		return c, err
+	}
+
+	c.Health, c.Problems = s.summarizeHealth()
+	verdict.CompleteCapacity(&c)
+	return c, nil
 }
 
 // listRunways returns the time that is left of each resource that grows or is full; a year if it has no date. r may be nil.

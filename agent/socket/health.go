@@ -12,6 +12,17 @@ import (
 // Health returns the problems of the cluster.
 func (s *Source) Health() api.Health { return s.opts.Health.Health() }
 
+// summarizeHealth returns the verdict on the cluster's health, and its open warnings and critical problems.
+func (s *Source) summarizeHealth() (verdict api.Verdict, open []api.HealthProblem) {
+	health := s.Health()
+	for _, p := range health.Problems {
+		if p.Severity != api.SeverityInfo && p.ClearSince.IsZero() {
+			open = append(open, p)
+		}
+	}
+	return health.Verdict, open
+}
+
 // CheckConnections tests the connections and the clocks between this host and its peers.
 func (s *Source) CheckConnections(ctx context.Context) api.Health {
 	return s.opts.Health.CheckConnections(ctx)

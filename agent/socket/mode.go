@@ -9,7 +9,14 @@ import (
 // Mode returns the mode of this host.
 func (s *Source) Mode() api.Mode {
 	configured := s.opts.Config().Agent
-	return api.Mode{Mode: string(s.opts.Policy().Mode), Configured: configured.Mode, IsLocked: configured.LocksMode}
+	return api.Mode{Mode: string(s.opts.Policy().Mode), Configured: configured.Mode, IsLocked: configured.LocksMode, Lowered: s.findLoweredMode()}
+}
+
+func (s *Source) findLoweredMode() *api.LoweredMode {
+	if s.opts.FindLoweredMode == nil {
+		return nil
+	}
+	return s.opts.FindLoweredMode()
 }
 
 // SetMode overrides the configured mode of this host.

@@ -16,6 +16,7 @@ import (
 	"headroom/agent/peers"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
+	"headroom/internal/verdict"
 	"headroom/planner"
 	"headroom/predict"
 )
@@ -145,6 +146,7 @@ func listOverviewGuests(list []vms.VM, wantsContainers bool) (_ []api.OverviewVM
 		if wantsContainers {
 			vm.IsContainer, vm.PeakMemoryMiB = true, v.AllocatedMiB()
 		}
+		vm.IsStarting = v.IsStarting || v.Domain.Incoming
 		vm.RSSMiB = api.KnownOrNil(math.Round(v.ResidentMiB))
 		if v.WhyUnmeasured == "" {
 			vm.DemandCores = roundOrNil(v.Demand)
@@ -196,8 +198,8 @@ func (s *Source) listOutgoing() []api.Migration {
 
 // Cluster asks every host for its Overview, all at the same time.
 func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
-	own := s.Overview(back)
-	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(), Problems: s.Health().Problems,
+	own, health := s.Overview(back), s.Health()
+	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(), Health: health.Verdict, Problems: health.Problems,
 		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", State: own.State, Overview: &own}}}
 	out.Rolling = s.findRolling()
 	sleepingHosts := s.Power().Sleepers
@@ -205,6 +207,7 @@ func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 		out.Hosts = append(out.Hosts, newClusterHost(r, sleepingHosts))
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.ClusterHost) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
+	out.Capacity = verdict.JudgeCapacity(&out)
 	return out
 }
 

@@ -149,10 +149,6 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 	slices.SortFunc(out.Hosts, func(a, b api.HostReport) int { return natural.Compare(a.Name, b.Name) })
 	assessing.Wait()
 	assessment.SharePlanBenefit(out.Assessment, out.Hosts)
-	for _, p := range s.Health().Problems {
-		if p.Severity != api.SeverityInfo && p.ClearSince.IsZero() {
-			out.Problems = append(out.Problems, p)
-		}
-	}
+	out.Health, out.Problems = s.summarizeHealth()
 	return out
 }

@@ -43,6 +43,13 @@ func (s *Source) AnnounceRolling(run api.Rolling) (isRenewal bool, _ error) {
 	return isRenewal, nil
 }
 
+// IsRolling reports whether a rolling maintenance is running.
+func (s *Source) IsRolling() bool {
+	s.rolling.mu.Lock()
+	defer s.rolling.mu.Unlock()
+	return s.rolling.isHeld()
+}
+
 // findRolling returns nil if no rolling maintenance is of interest any more.
 func (s *Source) findRolling() *api.Rolling {
 	l := &s.rolling

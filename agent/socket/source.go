@@ -152,6 +152,8 @@ type Options struct {
 	ListStorage func() []api.StoragePool
 	// SetMode overrides agent.mode; nil: it cannot be overridden.
 	SetMode func(mode string) error
+	// FindLoweredMode may be nil.
+	FindLoweredMode func() *api.LoweredMode
 	// SetCordon closes this host to VMs, or opens it; nil: it cannot be cordoned.
 	SetCordon func(isOn bool, reason string) (api.Cordon, error)
 }

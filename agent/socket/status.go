@@ -32,7 +32,9 @@ func (s *Source) Status() api.Status {
 	out.State = s.ownState()
 	out.BootID, out.HostUptimeS, out.Rolling = o.BootID, s.readHostUptime(), s.findRolling()
 	out.Reboot = s.describeReboot()
-	out.Problems = s.Health().Problems
+	out.Lowered = s.findLoweredMode()
+	health := s.Health()
+	out.Health, out.Problems = health.Verdict, health.Problems
 	if s.opts.ListStorage != nil {
 		out.Storage = s.opts.ListStorage()
 	}

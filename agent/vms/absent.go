@@ -18,6 +18,15 @@ var gapReasons = map[counters.Gap]string{
 // SetCounterGaps tells the Monitor why VMs lack the counters of their memory and disks, by UUID.
 func (m *Monitor) SetCounterGaps(gaps map[string]counters.Gap) { m.counterGaps = gaps }
 
+// whyUnanswered leaves out the gaps that a backup or a busy moment causes.
+func (m *Monitor) whyUnanswered(v *trackedVM) string {
+	gap := m.counterGaps[v.Domain.ID]
+	if gap == counters.QEMUIsBusy || gap == counters.Postponed || v.Domain.IsContainer() {
+		return ""
+	}
+	return gapReasons[gap]
+}
+
 // absentSignals lists the signals of a VM that are not available now, each with the
 // reason, so that nobody takes an absent value for zero.
 func (m *Monitor) absentSignals(v *trackedVM) []string {

@@ -30,6 +30,7 @@ func (m *Monitor) limitTargets(targets []bpf.Target) []bpf.Target {
 			kept = append(kept, target)
 		} else if !v.OverLimit {
 			v.OverLimit = true
+			v.IsStarting = false
 			v.WhyUnmeasured = fmt.Sprintf("the host has more than %d VMs: raise sampling.max_vms", limit)
 			m.log.Warn("VM is not sampled", "vm", v.Domain.Name, "reason", v.WhyUnmeasured)
 		}

@@ -268,5 +268,5 @@ func (v *trackedVM) marshalModels() ([]Model, error) {
 
 func newUnmeasuredVM(dom platform.Domain) *trackedVM {
 	return &trackedVM{VM: VM{Domain: dom, Rates: unknownRates(), Demand: math.NaN(),
-		DirtyRate: math.NaN(), ResidentMiB: math.NaN(), Usage: resource.UnknownGuest(), WhyUnmeasured: "no sample yet"}}
+		DirtyRate: math.NaN(), ResidentMiB: math.NaN(), Usage: resource.UnknownGuest(), WhyUnmeasured: "no sample yet", IsStarting: true}}
 }

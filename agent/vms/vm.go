@@ -17,15 +17,17 @@ type VM struct {
 	GuestMemory *platform.MemoryStats // as the guest reports it; nil: it does not
 	// WhyUnmeasured is "" when Rates and Demand are known.
 	WhyUnmeasured string
-	OverLimit     bool // it is not measured because sampling.max_vms is too low
-	Rates         Rates
-	Demand        float64 // cores
-	CPULimit      float64 // cores that the VM's own cgroups or the hypervisor let it use; 0: no limit
-	Unserved      float64 // the part of Demand that no core served
-	TotalWait     float64 // run-queue wait since the agent found the VM, in core-seconds
-	ResidentMiB   float64
-	DirtyRate     float64 // bytes/s, when last measured
-	Memory        resource.MemoryEvidence
+	// IsStarting is true if that is only because it has just started, or has just been found.
+	IsStarting  bool
+	OverLimit   bool // it is not measured because sampling.max_vms is too low
+	Rates       Rates
+	Demand      float64 // cores
+	CPULimit    float64 // cores that the VM's own cgroups or the hypervisor let it use; 0: no limit
+	Unserved    float64 // the part of Demand that no core served
+	TotalWait   float64 // run-queue wait since the agent found the VM, in core-seconds
+	ResidentMiB float64
+	DirtyRate   float64 // bytes/s, when last measured
+	Memory      resource.MemoryEvidence
 	// Usage has the time that it loses to contention, and what else the resource model knows of it.
 	Usage resource.Guest
 
@@ -34,6 +36,8 @@ type VM struct {
 	Exits    *Exits
 	WaitTail *WaitTail
 
+	// WhyUnanswered is why its platform does not deliver the counters of its memory and disks; empty: it does, or soon will.
+	WhyUnanswered string
 	// Absent lists the signals that are not available, each with the reason.
 	Absent []string
 
@@ -146,6 +150,7 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 	if v.Domain.HugePageKiB > 0 {
 		v.ResidentMiB += v.Domain.MaxMemoryMiB // QEMU allocates them at its start, and they do not count as RSS
 	}
+	v.IsStarting = s.Valid && (first || !comparable && s.Has(bpf.SignalWait))
 	switch {
 	case !s.Valid:
 		v.Rates, v.WhyUnmeasured = unknownRates(), s.Reason
@@ -173,6 +178,7 @@ func (v *trackedVM) updateModels(now time.Time, l hostLoad) bool {
 	v.estimateMemory()
 	v.sums.add(v, v.findCPULoss(l))
 	if now.Before(v.bootsUntil) {
+		v.IsStarting = true
 		v.WhyUnmeasured = "it has just started, and its boot is not its usual demand"
 		return false
 	}

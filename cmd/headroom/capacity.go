@@ -17,6 +17,7 @@ import (
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/agentless"
+	"headroom/internal/verdict"
 )
 
 // capacityCmd says whether the cluster can lose a host.
@@ -70,6 +71,7 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 			all, err := c.useClient().CapacityIf(cmd.Context(), c.scenario)
 			endProgress()
 			if err == nil {
+				verdict.CompleteCapacity(&all)
 				err = c.printResult(all, func(w *tabwriter.Writer) { writeCapacity(w, &all, float64(c.idleWatts), c.verbose) })
 			}
 			if err == nil && c.check && !all.Fits {
@@ -96,7 +98,7 @@ func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 		api.Capacity
 		Agentless agentless.Findings `json:"agentless"`
 	}{r.Capacity, r.Findings}
-	doubts := historytext.ListDoubts(&r.Findings)
+	doubts := historytext.ListDoubts(r)
 	err = c.printResult(answer, func(w *tabwriter.Writer) {
 		writeOverview(w, &r.Capacity, historytext.NewAgentlessOverview(r))
 		writeCapacityDetails(w, &r.Capacity, float64(c.idleWatts), c.verbose)
@@ -156,7 +158,7 @@ const checkingCapacity = "Checking N+1, the runway and spare hosts"
 const shownReasons = 2
 
 func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64, verbose bool) {
-	writeOverview(w, c, historytext.NewOverview(c, nil))
+	writeOverview(w, c, historytext.NewOverview(c))
 	writeCapacityDetails(w, c, idleWatts, verbose)
 }
 

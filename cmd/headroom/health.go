@@ -14,6 +14,7 @@ import (
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/verdict"
 )
 
 // healthCmd lists the problems of the cluster.
@@ -33,7 +34,8 @@ func (c *healthCmd) newCommand() *cobra.Command {
 		Long: `List the problems of the whole cluster, each with a code, a severity, a start time and a
 remedy. The agents check every 30 seconds. Most problems are listed only once they have
 lasted for some checks, and disappear within minutes after they are fixed. One that
-keeps returning stays listed for up to an hour.
+keeps returning stays listed for up to an hour. The first line is the verdict: OK, NOT OK,
+or UNKNOWN with what could not be checked.
 
 A silenced problem stays listed, but sends no notification, fires no alert and does not
 affect the exit code. With an operator certificate, --silence and --unsilence go to every
@@ -82,6 +84,7 @@ func (c *healthCmd) showProblems(ctx context.Context) error {
 	health.Problems = slices.DeleteFunc(health.Problems, func(p api.HealthProblem) bool {
 		return slices.Contains(c.ignored, p.Code) || c.onlyCritical && p.Severity != api.SeverityCritical
 	})
+	health.Verdict = verdict.JudgeHealth(health.Problems, health.Verdict)
 	if health.CheckedAt.IsZero() && len(health.Problems) == 0 {
 		return fmt.Errorf("%w: the agent has just started, and has not checked the cluster yet; try again in 15 seconds", api.ErrConflict)
 	}
@@ -98,8 +101,8 @@ func (c *healthCmd) showProblems(ctx context.Context) error {
 }
 
 func healthTable(w *tabwriter.Writer, health api.Health) {
+	writeLines(w, display.DescribeHealth(health.Verdict))
 	if len(health.Problems) == 0 {
-		cli.WriteRow(w, display.DescribeNoProblems(health))
 		cli.WriteRow(w, "A new problem is listed after some minutes. `headroom capacity` checks N+1 now.")
 	}
 	for _, p := range health.Problems {
@@ -113,18 +116,25 @@ func healthTable(w *tabwriter.Writer, health api.Health) {
 	for _, s := range health.Silences {
 		cli.WriteRow(w, "Silenced: "+s.Scope()+", "+display.DescribeSilence(s))
 	}
-	if len(health.Unchecked) > 0 {
+	isNamed := slices.ContainsFunc(health.Verdict.Causes, func(c api.VerdictCause) bool { return c.Code == api.CauseHostMissing })
+	if len(health.Unchecked) > 0 && !isNamed {
 		cli.WriteRow(w, "Not checked (no answer, or an earlier release): "+names.ListFew(health.Unchecked))
 	}
 }
 
-// problemRows is the short form for the status.
-func problemRows(w *tabwriter.Writer, problems []api.HealthProblem) {
+// healthRows is the short form for the status.
+func healthRows(w *tabwriter.Writer, s *api.Status) {
 	const maxShown = 5
-	if len(problems) > 0 {
-		cli.WriteRow(w, "Health:", display.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
+	lines := display.DescribeHealth(verdict.JudgeHealth(s.Problems, s.Health))
+	if len(s.Problems) > 0 {
+		lines[0] += " `headroom health` shows the remedies."
 	}
-	for _, p := range problems[:min(len(problems), maxShown)] {
+
+	cli.WriteRow(w, "Health:", lines[0])
+	for _, p := range s.Problems[:min(len(s.Problems), maxShown)] {
 		cli.WriteRow(w, "", string(p.Severity)+": "+display.DescribeProblem(p))
+	}
+	for _, line := range lines[1:min(len(lines), 1+maxShown)] {
+		cli.WriteRow(w, "", line)
 	}
 }

@@ -67,6 +67,9 @@ func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mod
 
 func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
 	cli.WriteRow(w, fmt.Sprintf("The mode of %s is %s; its configuration file says %s.", c.findTarget(), m.Mode, m.Configured))
+	if m.Lowered != nil {
+		cli.WriteRow(w, "It was set to "+m.Lowered.Set+", but "+m.Lowered.Cause+".")
+	}
 	if c.remoteAccess == nil {
 		cli.WriteRow(w, "To set the mode of all hosts, use an operator certificate.")
 	}
@@ -79,6 +82,12 @@ func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
 			cli.WriteRow(w, r.Host, m.Mode, m.Configured, yesNo(m.IsLocked))
 		} else {
 			cli.WriteRow(w, r.Host, display.Absent, display.Absent, display.Absent)
+		}
+	}
+
+	for _, r := range results {
+		if m := r.Result; m != nil && m.Lowered != nil {
+			cli.WriteRow(w, "The mode of "+r.Host+" is "+display.DescribeMode(m.Mode, m.Lowered)+".")
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/cmd/headroom/ui"
 	"headroom/internal/agentless"
+	"headroom/internal/verdict"
 )
 
 // reportCmd says what headroom moved, or would have moved, and what came of it.
@@ -32,6 +33,8 @@ type reportAnswer struct {
 	// Surplus is that of the command capacity.
 	Surplus *api.Surplus `json:"surplus"`
 	Runway  *api.Runway  `json:"runway,omitempty"`
+	// Risks is the verdict on this report and on the capacity together.
+	Risks api.Verdict `json:"risks"`
 }
 
 // reportRows is the length of each list in the text.
@@ -76,7 +79,7 @@ history, and are provisional before 30. The runway needs 14 days.` + agentlessHe
 			if c.html {
 				return ui.WriteReportWithCapacity(c.out, &r, &capacity, advice)
 			}
-			return c.printResult(reportAnswer{r, capacity.Surplus, capacity.Runway}, func(w *tabwriter.Writer) {
+			return c.printResult(reportAnswer{r, capacity.Surplus, capacity.Runway, verdict.JudgeRisks(&capacity, &r)}, func(w *tabwriter.Writer) {
 				c.writeReport(w, historytext.NewReportWithCapacity(&r, &capacity, reportRows), advice)
 			})
 		},
@@ -101,7 +104,7 @@ func (c *reportCmd) reportWithoutAgents(cmd *cobra.Command) error {
 		reportAnswer
 		Capacity  api.Capacity       `json:"capacity"`
 		Agentless agentless.Findings `json:"agentless"`
-	}{reportAnswer{r.Report, r.Capacity.Surplus, r.Capacity.Runway}, r.Capacity, r.Findings}
+	}{reportAnswer{r.Report, r.Capacity.Surplus, r.Capacity.Runway, verdict.JudgeAgentlessRisks(r, true)}, r.Capacity, r.Findings}
 	return c.printResult(answer, func(w *tabwriter.Writer) { c.writeReport(w, historytext.NewAgentlessReport(r, reportRows), advice) })
 }
 

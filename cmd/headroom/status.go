@@ -42,8 +42,8 @@ capacity of each resource, with the source of that capacity, and the space in ea
 }
 
 func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
-	var problems []api.HealthProblem
-	var maintenance []string
+	var worst *api.Status
+	var maintenance, lowered []string
 	cli.WriteRow(w, "HOST", "STATE", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
 	for _, r := range results {
 		s := r.Result
@@ -59,15 +59,25 @@ func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 		if s.Rolling != nil && maintenance == nil {
 			maintenance = []string{"", "Maintenance: " + display.DescribeRolling(s.Rolling)}
 		}
-		if len(s.Problems) > len(problems) { // a new problem takes a moment to reach all hosts
-			problems = s.Problems
+		if s.Lowered != nil {
+			lowered = append(lowered, "The mode of "+r.Host+" is "+display.DescribeMode(s.Mode, s.Lowered)+".")
+		}
+		if worst == nil || knowsMoreOfHealth(s, worst) {
+			worst = s
 		}
 	}
+
+	writeLines(w, lowered)
 	writeLines(w, maintenance)
-	if len(problems) > 0 {
+	if worst != nil {
 		cli.WriteRow(w)
-		problemRows(w, problems)
+		healthRows(w, worst)
 	}
+}
+
+// knowsMoreOfHealth compares the answers of two hosts. A new problem takes a moment to reach all.
+func knowsMoreOfHealth(s, other *api.Status) bool {
+	return cmp.Or(len(s.Problems)-len(other.Problems), len(s.Health.Causes)-len(other.Health.Causes)) > 0
 }
 
 func describePlanning(s *api.Status) string {
@@ -85,12 +95,12 @@ func (c *statusCmd) writeStatus(w *tabwriter.Writer, s api.Status) {
 	cli.WriteRow(w, "Host ID:", s.HostID)
 	cli.WriteRow(w, "Version:", s.Version)
 	cli.WriteRow(w, "Uptime:", display.Seconds(s.UptimeS))
-	cli.WriteRow(w, "Mode:", s.Mode)
+	cli.WriteRow(w, "Mode:", display.DescribeMode(s.Mode, s.Lowered))
 	cli.WriteRow(w, "Planning:", describePlanning(&s))
 	if len(s.Host.Assumed) > 0 {
 		cli.WriteRow(w, "", "the demand of some VMs is assumed: "+strings.Join(s.Host.Assumed, ", "))
 	}
-	problemRows(w, s.Problems)
+	healthRows(w, &s)
 	if len(s.Host.CrowdedCPUs) > 0 {
 		cli.WriteRow(w, "Pinned VMs:", strings.Join(s.Host.CrowdedCPUs, "; "))
 	}

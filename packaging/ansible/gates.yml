@@ -14,7 +14,8 @@
 - name: Wait until the cluster has no critical problem and no new warning
   vars:
     # N+1 is reported lost for minutes after a drain, and the next dry run checks the capacity. verdict.yml asks Ceph anew.
-    drain_effects: "{{ ['n_plus_1_lost', 'ceph_degraded', 'backup_lost', 'memory_low'] + (['contention', 'rule_broken', 'drain_stuck', 'approval_waiting', 'memory_overcommit_too_low', 'storage_space_low', 'thin_metadata_low', 'replication_broken'] if is_drained | bool else []) }}"
+    # An upgraded agent reports blind spots that the earlier one had too. The next task waits until it is ready.
+    drain_effects: "{{ ['n_plus_1_lost', 'ceph_degraded', 'backup_lost', 'memory_low', 'planning_suspended', 'host_late', 'guests_unmeasured', 'storage_unmeasured', 'mode_lowered', 'migrations_blocked'] + (['contention', 'rule_broken', 'drain_stuck', 'approval_waiting', 'memory_overcommit_too_low', 'storage_space_low', 'thin_metadata_low', 'replication_broken'] if is_drained | bool else []) }}"
     answer: "{{ health.stdout | default('{}', true) | from_json }}"
     blocking: >-
       {%- set known = [] -%}

@@ -122,7 +122,7 @@ func (j *Judge) checkHeadline(c *api.Cluster) {
 func (j *Judge) checkHealth(health api.Health) {
 	s := j.addStatement(Health, "")
 	if len(health.Problems) == 0 {
-		s.Text = wording.DescribeNoProblems(health)
+		s.Text = wording.DescribeHealth(health.Verdict)[0]
 	}
 	isOK := strings.HasPrefix(s.Text, "OK")
 	s.IsEventful, s.IsUnknown = !isOK, strings.HasPrefix(s.Text, "UNKNOWN")

@@ -59,6 +59,13 @@ const (
 	AdviceWaiting       Code = "advice_waiting"
 	VMTiedToHost        Code = "vm_tied_to_host"
 	HostInMaintenance   Code = "host_in_maintenance"
+	GuestsUnmeasured    Code = Code(api.CauseGuestsUnmeasured)
+	PoolUnmeasured      Code = Code(api.CauseStorageUnmeasured)
+	PlanningSuspended   Code = Code(api.CausePlanningSuspended)
+	HostLate            Code = "host_late"
+	ModeLowered         Code = "mode_lowered"
+	PrivilegeLost       Code = "privilege_lost"
+	MigrationsBlocked   Code = "migrations_blocked"
 )
 
 // kind is what all problems with one code share.
@@ -71,6 +78,9 @@ type kind struct {
 	// mayRecur says that a problem which returns soon after its end is then kept open across such gaps.
 	mayRecur     bool
 	disablesHost bool
+	// waitsForMaintenance keeps it from beginning during a rolling maintenance. Clients of earlier releases stop at each
+	// warning that they do not know, also if their own reboot or upgrade has caused it. The verdict is unknown meanwhile.
+	waitsForMaintenance bool
 	// remedy may contain {host} and {id}.
 	remedy string
 }
@@ -111,6 +121,20 @@ var kinds = map[Code]kind{
 			"then run `headroom health --acknowledge` there"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
+	GuestsUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, mayRecur: true, waitsForMaintenance: true,
+		remedy: "run `headroom doctor` on {host}; `headroom vms --json` there says what is missing of each guest"},
+	PoolUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 2, mayRecur: true, waitsForMaintenance: true,
+		remedy: "check the storage and its network on {host}; if it is not used there, disable it for that host"},
+	PlanningSuspended: {severity: api.SeverityWarning, beginDelay: 5, endDelay: 4, window: 10, mayRecur: true, waitsForMaintenance: true,
+		remedy: "run `headroom status` and `headroom doctor` on {host}, and check its load, its network, and whether an agent keeps restarting"},
+	HostLate: {severity: api.SeverityWarning, beginDelay: 6, endDelay: 4, window: 10, mayRecur: true, waitsForMaintenance: true,
+		remedy: "check the load, the memory and the network of {host}, and run `headroom doctor` there"},
+	ModeLowered: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, mayRecur: true, waitsForMaintenance: true,
+		remedy: "remove that cause, or run `headroom mode advise` if it is intended"},
+	PrivilegeLost: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1, waitsForMaintenance: true,
+		remedy: "grant it again; if it was revoked on purpose, run `systemctl restart headroom` on {host}"},
+	MigrationsBlocked: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, waitsForMaintenance: true,
+		remedy: "run `headroom doctor` on {host}"},
 	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 15, window: 60, mayRecur: true,
 		remedy: "run `headroom plan` on {host}: it says which VM should leave, or why none can"},
 	StorageSlow: {severity: api.SeverityWarning, beginDelay: 6, endDelay: 15, window: 60, mayRecur: true,
@@ -137,7 +161,7 @@ var kinds = map[Code]kind{
 	RunwayShort: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
 		remedy: "run `headroom capacity`: it says what to add, and its flags try other changes"},
 	RunwayUnknown: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
-		remedy: "run `headroom capacity` on a less busy host, or check a given growth with `headroom capacity --growth 20`"},
+		remedy: "remove that cause; after a time limit, run `headroom capacity` on a less busy host, or check a given growth with `headroom capacity --growth 20`"},
 	// Ceph is asked once in two checks. Two results must agree, because placement groups are inactive while they peer.
 	CephDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
 		remedy: "run `ceph health detail`, and take no other Ceph host offline until it has recovered"},

@@ -74,7 +74,7 @@ func (s *clusterSurvey) isWitness(a *answer, p *Problem) bool {
 			return cleanName(f.Name) == cleanName(p.Subject) && (f.State == StorageIsHung || f.State == StorageIsSlow)
 		})
 	case RunwayShort, RunwayUnknown:
-		return a.ShortRunway != "" || a.HasRunwayTimedOut
+		return a.ShortRunway != "" || a.HasRunwayTimedOut || a.UnknownRunway != ""
 	}
 	return a.seesWhole(p)
 }
@@ -126,7 +126,7 @@ func (p Problem) dependsOn(id planner.HostID) bool {
 
 func (f *HostFacts) hasFactsFor(code Code) bool {
 	switch code {
-	case SettingsDiffer, ClockSkew, ConnectionFailed, CertificateExpired:
+	case SettingsDiffer, ClockSkew, ConnectionFailed, CertificateExpired, HostLate:
 		return true
 	case FailoverLost:
 		return !f.IsIncomplete && !f.IsFailoverUnknown
@@ -171,7 +171,7 @@ func (m *Monitor) noteUnlisted(p *trackedProblem, unchecked []string) (hasEnded 
 
 // measuredCodes are the local problems that a host finds only with the data of its platform.
 var measuredCodes = []Code{VMHung, Contention, MemoryLow, OvercommitTooLow, RuleBroken, BackupLost, ReplicationBroken, SamplerLimit,
-	VMTiedToHost, StorageFull, StorageFilling, SpaceLow, MetadataLow}
+	VMTiedToHost, StorageFull, StorageFilling, SpaceLow, MetadataLow, GuestsUnmeasured, PoolUnmeasured, ModeLowered}
 
 func (m *Monitor) lacksData() bool {
 	return time.Since(m.openedAt) < startupChecks*m.opts.Interval || m.opts.LacksData()

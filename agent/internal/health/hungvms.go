@@ -37,6 +37,9 @@ func (f *HungVMFinder) FindProblems(domains []*platform.Domain, isInOutage map[s
 	return found
 }
 
+// IsHung reports whether a domain is a case for a HungVMFinder.
+func IsHung(dom *platform.Domain) bool { return describeHang(dom) != "" }
+
 // describeHang returns "" for a VM that works. Idle disks are no evidence: a quiet guest has them too.
 func describeHang(dom *platform.Domain) string {
 	switch {

@@ -15,6 +15,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/support/work"
+	"headroom/internal/verdict"
 	"headroom/planner"
 )
 
@@ -49,6 +50,8 @@ type Options struct {
 	ListSleepingHosts func() []api.Sleeper
 	// LacksData reports whether the agent cannot read its host or its platform now.
 	LacksData func() bool
+	// IsRolling reports whether a rolling maintenance is running; nil: none is.
+	IsRolling func() bool
 }
 
 // Monitor is safe for concurrent use.
@@ -77,12 +80,18 @@ type snapshot struct {
 	Local []Problem `json:"local,omitempty"`
 	// Failures are the live hosts that this one could not call.
 	Failures []callFailure `json:"failures,omitempty"`
+	// Late are those that have not answered it in time.
+	Late []planner.HostID `json:"late,omitempty"`
+	// OwnDoubts are no problems yet, but keep this host from being known as healthy.
+	OwnDoubts []Problem `json:"own_doubts,omitempty"`
 	// IsReporter is true if this host has gathered the following itself, from at least one other host.
 	IsReporter bool      `json:"reporter,omitempty"`
 	Shared     []Problem `json:"shared,omitempty"`
 	// OfHosts has the local problems of all hosts.
 	OfHosts   []Problem `json:"of_hosts,omitempty"`
 	Unchecked []string  `json:"unchecked,omitempty"`
+	// Doubts has those of all hosts, and those between hosts.
+	Doubts []Problem `json:"doubts,omitempty"`
 	// StorageLoads has the sum of all hosts' StorageFacts.Load, by name.
 	StorageLoads map[string]float64 `json:"storage_loads,omitempty"`
 
@@ -121,7 +130,7 @@ func (m *Monitor) checkOnce(ctx context.Context) {
 	})
 	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms(), m.listUnobservable())
 	m.trackFindings(m.local, m.claimProblems(findings))
-	next := &snapshot{At: time.Now().UTC(), Local: m.local.listBegun()}
+	next := &snapshot{At: time.Now().UTC(), Local: m.local.listBegun(), OwnDoubts: m.local.listHeldBack()}
 	m.published.Edit(func(all map[problemKey]Problem) {
 		maps.DeleteFunc(all, func(key problemKey, _ Problem) bool { return !m.local.hasBegun(key) })
 		for _, p := range next.Local {
@@ -157,7 +166,7 @@ func attributeToHost(problems []Problem, id planner.HostID, name string) []Probl
 }
 
 func (m *Monitor) trackFindings(t tracker, findings []Problem) {
-	ended := t.applyFindings(findings)
+	ended := t.applyFindings(m.holdDuringMaintenance(findings))
 	began := t.takeUnannounced(m.isSilenced)
 	m.noteIsolation(began)
 	m.publishChanges(began, ended)
@@ -190,7 +199,7 @@ func (m *Monitor) notifyOfChanges(problems []Problem, haveEnded bool) {
 // Health returns the cluster's problems. It calls no other host. A nil Monitor knows none.
 func (m *Monitor) Health() api.Health {
 	if m == nil {
-		return api.Health{Problems: renderAll(nil)}
+		return api.Health{Verdict: api.NewVerdict(notCheckedYet), Problems: renderAll(nil)}
 	}
 	last := m.latest.Load()
 	damage := m.claimProblems(m.opts.FindDamage())
@@ -211,5 +220,6 @@ func (m *Monitor) Health() api.Health {
 		out.Problems[i].Silence = findSilence(out.Silences, p)
 		out.Problems[i].IsSilencedElsewhere = out.Problems[i].Silence == nil && isHeldBack(reportedByOthers, p)
 	}
+	out.Verdict = verdict.JudgeHealth(out.Problems, api.NewVerdict(m.listUnknowns(last, &out)...))
 	return out
 }

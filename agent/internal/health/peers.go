@@ -28,6 +28,8 @@ const (
 	MaxVMs = 1024
 	// askTimeout is longer than the timeout of a connection, whose error names the cause.
 	askTimeout = 30 * time.Second
+	// lateAfter is how long hosts wait for each other's offers.
+	lateAfter = 3 * time.Second
 	// callBackTimeout is shorter than the call that asks for it.
 	callBackTimeout = 2 * time.Second
 )
@@ -56,6 +58,8 @@ type HostFacts struct {
 	ShortRunway string `json:"short_runway,omitempty"`
 	// HasRunwayTimedOut is true if this host watches that, and has reached the time limit.
 	HasRunwayTimedOut bool `json:"runway_timed_out,omitempty"`
+	// UnknownRunway is any other reason why it stays unknown.
+	UnknownRunway string `json:"unknown_runway,omitempty"`
 	// SharedPools are the storage pools that other hosts use too.
 	SharedPools []api.StoragePool `json:"shared_pools,omitempty"`
 	// SharedStorages are those on which its VMs have disks.
@@ -70,8 +74,10 @@ type request struct {
 type report struct {
 	snapshot
 	HostFacts
-	Clock           time.Time    `json:"clock"`
-	CallBackFailure *callFailure `json:"call_back_failure,omitempty"`
+	// ReportsBlindSpots is false up to release 0.8.0.
+	ReportsBlindSpots bool         `json:"blind_spots,omitempty"`
+	Clock             time.Time    `json:"clock"`
+	CallBackFailure   *callFailure `json:"call_back_failure,omitempty"`
 	// Absences are the hosts that this one misses. AbsentNames has the same for the agents of release 0.4.0.
 	Absences    []hosts.Absence           `json:"absences,omitempty"`
 	AbsentNames map[planner.HostID]string `json:"absent,omitempty"`
@@ -99,12 +105,14 @@ type answer struct {
 	name string
 	// clockOffset is how far its clock is ahead of this host's.
 	clockOffset time.Duration
+	isLate      bool
 }
 
 func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request) (report, error) {
-	out := report{snapshot: *m.latest.Load()}
+	out := report{snapshot: *m.latest.Load(), ReportsBlindSpots: true}
+	out.OwnDoubts = m.listOwnDoubts(&out.snapshot)
 	if !out.IsReporter {
-		out.OfHosts = nil
+		out.OfHosts, out.Doubts = nil, nil
 		out.StorageLoads = nil
 	}
 	if r.WantsFacts {
@@ -149,17 +157,25 @@ func (m *Monitor) classifyFailure(to planner.HostID, err error) *callFailure {
 }
 
 // askPeers returns the answers in the order of the peers.
-func (m *Monitor) askPeers(ctx context.Context, peers []hosts.Host, r request) (answers []answer, failures []callFailure) {
+func (m *Monitor) askPeers(ctx context.Context, peers []hosts.Host, r request) (answers []answer, failures []callFailure, late []planner.HostID) {
 	replies := hosts.AskAll(ctx, peers, askTimeout, func(ctx context.Context, peer hosts.Host) (answer, error) {
+		askedAt := time.Now()
 		received, err := hostcall.Call[report](ctx, m.opts.Mesh, peer.ID, methodHealth, r)
-		return answer{report: received, id: peer.ID, name: peer.Name, clockOffset: time.Until(received.Clock)}, err
+		return answer{report: received, id: peer.ID, name: peer.Name, clockOffset: time.Until(received.Clock), isLate: time.Since(askedAt) > lateAfter}, err
 	})
+
 	for _, reply := range replies {
-		if failure := m.classifyFailure(reply.Host.ID, reply.Err()); failure != nil && len(failures) < maxFailures {
+		failure := m.classifyFailure(reply.Host.ID, reply.Err())
+		if failure != nil && len(failures) < maxFailures {
 			failures = append(failures, *failure)
 		}
+
+		hasTimedOut := failure == nil && reply.Missing != nil && reply.Missing.Reason == api.MissingTimedOut
+		if (hasTimedOut || reply.Answer.isLate) && len(late) < maxFailures {
+			late = append(late, reply.Host.ID)
+		}
 	}
-	return replies.ListAnswers(), failures
+	return replies.ListAnswers(), failures, late
 }
 
 // listLivePeers returns them in the order of their IDs.
@@ -202,10 +218,10 @@ func (m *Monitor) checkCluster(ctx context.Context, next *snapshot) {
 	peers := m.listLivePeers()
 	var answers []answer
 	if last := m.latest.Load(); !last.IsReporter && !last.At.IsZero() {
-		answers, next.Failures = m.askPeers(ctx, m.chooseFewPeers(peers), request{})
+		answers, next.Failures, next.Late = m.askPeers(ctx, m.chooseFewPeers(peers), request{})
 	}
 	if m.findReporter(answers) == nil {
-		answers, next.Failures = m.askPeers(ctx, peers, request{WantsFacts: true})
+		answers, next.Failures, next.Late = m.askPeers(ctx, peers, request{WantsFacts: true})
 	}
 	if ctx.Err() != nil {
 		*next = *m.latest.Load()
@@ -221,6 +237,7 @@ func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
 	next.Shared, next.OfHosts = normalizeProblems(reporter.Shared), normalizeProblems(reporter.OfHosts)
 	next.Unchecked = m.reconcileUnchecked(reporter.Unchecked)
 	next.StorageLoads = reporter.StorageLoads
+	next.Doubts = normalizeProblems(slices.Concat(reporter.Doubts, reporter.listDoubts()))
 	m.publishChanges(nil, m.handOverProblems(next))
 	m.repeatLastingAbsences(reporter.id, next.At)
 }
@@ -234,7 +251,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 	}
 	next.IsReporter = len(answers) > 0
 	m.learnAbsences(answers...)
-	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.describeHost()}}
+	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.describeHost(), ReportsBlindSpots: true}}
 	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...), sleepingHosts: m.opts.ListSleepingHosts()}
 	next.OfHosts, next.Unchecked = survey.listLocalProblems(), survey.listUnchecked()
 	next.StorageLoads = survey.sumStorageLoads()
@@ -245,6 +262,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 	}
 	m.trackFindings(m.shared, survey.weighEvidence(survey.findProblems(), m.shared))
 	next.Shared = m.shared.listBegun()
+	next.Doubts = survey.listDoubts()
 }
 
 func isolatesHost(p Problem) bool {
@@ -262,7 +280,7 @@ func (m *Monitor) CheckConnections(ctx context.Context) api.Health {
 	}
 	defer release()
 	peers := m.listLivePeers()
-	answers, failures := m.askPeers(ctx, peers[:min(len(peers), maxProbed)], request{WantsCallBack: true})
+	answers, failures, _ := m.askPeers(ctx, peers[:min(len(peers), maxProbed)], request{WantsCallBack: true})
 	for i := range answers {
 		a := &answers[i]
 		a.Failures = nil

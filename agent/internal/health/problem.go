@@ -41,6 +41,8 @@ type Problem struct {
 	Witnesses witnesses `json:"witnesses,omitzero"`
 	// IsUnknown marks a finding that continues the problem if it has begun, because its end could not be observed.
 	IsUnknown bool `json:"-"`
+	// IsPremature marks a finding that does not let the problem begin yet. Once it would have, the verdict is unknown.
+	IsPremature bool `json:"-"`
 	// IsResolved marks a finding that ends the problem without the usual delay.
 	IsResolved bool `json:"-"`
 }
@@ -100,7 +102,7 @@ func normalizeProblems(problems []Problem) []Problem {
 			out = append(out, Problem{Code: cleanName(p.Code), HostID: cleanName(p.HostID), Host: cleanName(p.Host),
 				Subject: cleanName(p.Subject), Text: hostcall.CleanText(p.Text, hostcall.MaxText),
 				Since: p.Since, ClearSince: p.ClearSince, IsUnannounced: p.IsUnannounced,
-				IsPartOfIsolation: p.IsPartOfIsolation, Witnesses: p.Witnesses.cleanIDs()})
+				IsPartOfIsolation: p.IsPartOfIsolation, IsPremature: p.IsPremature, Witnesses: p.Witnesses.cleanIDs()})
 		}
 	}
 	return out

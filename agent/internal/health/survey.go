@@ -34,7 +34,7 @@ func listSorted(list []string) string { return names.ListFew(slices.Sorted(slice
 func (s *clusterSurvey) findProblems() []Problem {
 	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
 		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findLostZoneFailover(), s.findShortRunway(),
-		s.findNeededVoters(), s.findUnknownRunway(), s.findStorageProblems())
+		s.findNeededVoters(), s.findUnknownRunway(), s.findStorageProblems(), s.findLateHosts())
 }
 
 // listLocalProblems lets each host speak only for itself.
@@ -209,6 +209,9 @@ func (s *clusterSurvey) findUnknownRunway() []Problem {
 	for _, a := range s.answers {
 		if a.HasRunwayTimedOut {
 			return []Problem{{Code: RunwayUnknown, Text: "the runway of CPU and memory is unknown: " + a.name + " has reached the time limit for computing it"}}
+		}
+		if a.UnknownRunway != "" {
+			return []Problem{{Code: RunwayUnknown, Text: "the runway of CPU and memory stays unknown: " + a.UnknownRunway}}
 		}
 	}
 	return nil

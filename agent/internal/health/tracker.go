@@ -112,10 +112,14 @@ func (p *trackedProblem) noteFinding(finding Problem) {
 	p.Witnesses = finding.Witnesses
 	p.absent, p.ClearSince = 0, time.Time{}
 	p.found |= 1
-	if !p.hasBegun && bits.OnesCount64(p.found) > p.Code.findKind().beginDelay {
+	if !p.hasBegun && p.hasLasted() && !finding.IsPremature {
 		p.hasBegun, p.IsUnannounced = true, true
 		p.IsPartOfIsolation = false
 	}
+}
+
+func (p *trackedProblem) hasLasted() bool {
+	return bits.OnesCount64(p.found) > p.Code.findKind().beginDelay
 }
 
 // noteAbsence reports whether the problem ends with this check.
@@ -156,6 +160,17 @@ func (t tracker) listBegun() []Problem {
 	var out []Problem
 	for _, known := range t {
 		if known.hasBegun {
+			out = append(out, known.Problem)
+		}
+	}
+	return normalizeProblems(out)
+}
+
+// listHeldBack returns the problems that would have begun if their findings were not premature.
+func (t tracker) listHeldBack() []Problem {
+	var out []Problem
+	for _, known := range t {
+		if !known.hasBegun && known.hasLasted() {
 			out = append(out, known.Problem)
 		}
 	}

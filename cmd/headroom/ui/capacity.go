@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/actions"
+	"headroom/internal/verdict"
 )
 
 // capacityPageTime is how long an answer is shown again while the page refreshes itself.
@@ -82,6 +83,7 @@ func (b *capacityBody) askQuestions(ctx context.Context, client *api.Client, rea
 	if err := b.askCapacity(ctx, client); err != nil {
 		return err
 	}
+	verdict.CompleteCapacity(&b.Capacity)
 	b.Runway = newRunwayView(&b.Capacity)
 	reservations, err := client.Reservations(ctx)
 	if err != nil {

@@ -49,7 +49,9 @@ type clusterBody struct {
 	NoDay      bool // the next day is to be shown, and no host has forecast it yet
 	Migrations []migrationLine
 	Mode       modeSwitch
-	Actions    []action
+
+	UnknownHealth string
+	Actions       []action
 }
 
 func (s *Server) showCluster(r *http.Request) (page, error) {
@@ -142,6 +144,7 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 func (b *clusterBody) addFindings(c *api.Cluster, reach actions.Reach) {
 	alerts := clustertext.ListAlerts(c)
 	b.Problems = listProblemLines(alerts[:min(frontProblems, len(alerts))], reach)
+	b.UnknownHealth = clustertext.DescribeUnknownHealth(c)
 	b.MoreProblems = len(c.Problems) - len(b.Problems)
 	slowed := clustertext.ListSlowed(c)
 	for _, vm := range slowed[:min(frontVMs, len(slowed))] {

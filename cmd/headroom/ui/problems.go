@@ -5,6 +5,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/actions"
+	"headroom/internal/verdict"
 )
 
 // problemsBody is the page of all problems and silences.
@@ -45,6 +46,7 @@ func (s *Server) showProblems(r *http.Request) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
+	health.Verdict = verdict.JudgeHealth(health.Problems, health.Verdict)
 	reach := s.newReach(c)
 	body := problemsBody{Health: health, Problems: listProblemLines(health.Problems, reach)}
 	for _, silence := range health.Silences {

@@ -70,16 +70,19 @@ func describeCapacity(g *survey.Reports, losses *room.Losses, unplaced []room.Mo
 		out.More = append(out.More, more)
 	}
 	for _, report := range g.Received {
+		arriving := 0
 		for i := range report.VMs {
 			switch vm := &report.VMs[i]; {
-			case vm.Days >= 7 || vm.Arrives:
+			case vm.Arrives:
+				arriving++
+			case vm.Days >= 7:
 			case vm.Need.Method == planner.MethodRestart:
 				out.YoungContainers++
 			default:
 				out.YoungVMs++
 			}
 		}
-		out.OtherGuests += len(report.Containers)
+		out.OtherGuests += max(0, len(report.Containers)-arriving) // a manager lists a VM only after its arrival
 	}
 	return out
 }

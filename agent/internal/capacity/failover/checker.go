@@ -42,9 +42,11 @@ type Checker struct {
 	examples atomic.Pointer[datedExamples]
 	ownLoss  atomic.Pointer[ownLoss] // nil: not known
 	runway   atomic.Pointer[api.Runway]
-	advice   adviceKeeper
-	verdicts verdictCache
-	missing  missingReports
+	// unknownRunways counts the latest results that were all unknown.
+	unknownRunways atomic.Int64
+	advice         adviceKeeper
+	verdicts       verdictCache
+	missing        missingReports
 
 	checking work.Semaphore
 	// capacity is the last answer, which is reused until capacityUntil. Both are guarded by checking.

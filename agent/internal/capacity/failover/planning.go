@@ -9,8 +9,10 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/runway"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/levels"
 	"headroom/agent/names"
+	"headroom/agent/units"
 	"headroom/internal/growth"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -85,7 +87,7 @@ func (s *Checker) ListPeaks(ctx context.Context, left room.Remainder) []api.Stor
 func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, losses []api.Loss, in runway.Input) *api.Runway {
 	missing := slices.Concat(q.reports.Unreachable, q.withoutHistory)
 	refused := listRefusedVMs(losses)
-	closed := slices.IndexFunc(in.Reports, func(report *room.Sheet) bool { return report.Closed != "" })
+	closed := slices.IndexFunc(in.Reports, s.isClosedForNow)
 	switch asleep := s.opts.Hosts.ListSleepingNames(); {
 	case len(asleep) > 0:
 		in.WhyUnknown = "sleeping hosts do not report their history: " + names.ListFew(asleep)
@@ -105,6 +107,13 @@ func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, losses []
 	return runway.Compute(in)
 }
 
+// isClosedForNow reports whether a host will take VMs again, so that a runway without it would advise a needless purchase.
+// A cordoned host is excluded, and one whose reserve takes all its memory never had capacity.
+func (s *Checker) isClosedForNow(report *room.Sheet) bool {
+	h, _ := hosts.Find(s.opts.Hosts.List(), string(report.ID))
+	return report.Closed != "" && h.Admission != api.AdmissionCordoned && report.Memory > 0
+}
+
 // listRefusedVMs names the VMs that break N+1 because of rules or incompatible hosts.
 func listRefusedVMs(losses []api.Loss) (refused []string) {
 	for _, l := range losses {
@@ -118,7 +127,32 @@ func listRefusedVMs(losses []api.Loss) (refused []string) {
 }
 
 // refreshRunway renews the result of LatestRunway.
-func (s *Checker) refreshRunway(ctx context.Context) { s.runway.Store(s.findWatchedRunway(ctx)) }
+func (s *Checker) refreshRunway(ctx context.Context) {
+	found := s.findWatchedRunway(ctx)
+	s.runway.Store(found)
+
+	// A host sleeps only while it is not needed, so the runway is known again before it matters.
+	isUnknown := found != nil && found.Reason != "" && found.State != api.RunwayNoHistory && len(s.opts.Hosts.ListSleepingNames()) == 0
+	if isUnknown {
+		s.unknownRunways.Add(1)
+	} else {
+		s.unknownRunways.Store(0)
+	}
+}
+
+// WhyRunwayStaysUnknown returns the reason of the latest runway, if earlier ones were unknown too. A maintenance may take a day.
+func (s *Checker) WhyRunwayStaysUnknown() string {
+	patience := runwayInterval
+	if slices.ContainsFunc(s.opts.Hosts.List(), hosts.Host.IsDraining) {
+		patience = units.Day
+	}
+
+	latest, unknownFor := s.runway.Load(), time.Duration(s.unknownRunways.Load()-1)*runwayInterval
+	if latest == nil || unknownFor < patience {
+		return ""
+	}
+	return latest.Reason
+}
 
 // findWatchedRunway spares the hosts the capacity check while the history is too short for a trend.
 func (s *Checker) findWatchedRunway(ctx context.Context) *api.Runway {

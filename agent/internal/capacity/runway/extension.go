@@ -99,6 +99,7 @@ func (f *forecast) countHosts(s room.Scenario, model *room.Sheet, least, most in
 func listModels(reports []*room.Sheet) []*room.Sheet {
 	const tolerance = 0.1 // for the hosts' own use
 	models := slices.SortedFunc(slices.Values(reports), CompareSizes)
+	models = slices.DeleteFunc(models, func(report *room.Sheet) bool { return report.Closed != "" })
 	models = slices.CompactFunc(models, func(a, b *room.Sheet) bool {
 		return math.Abs(float64(a.Memory/b.Memory-1)) < tolerance && math.Abs(float64(a.Size().CPU/b.Size().CPU-1)) < tolerance
 	})

@@ -73,6 +73,7 @@ type Manager struct {
 	voters        rest.Cache[voters]
 	options       rest.Cache[options]
 	nodeOptions   rest.Cache[nodeOptions]
+	grants        rest.Cache[grantHistory]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]
 	containers    rest.Cache[[]guest]

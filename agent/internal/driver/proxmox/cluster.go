@@ -204,6 +204,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	}
 	info.BalloonTarget = m.readBalloonTarget(ctx, c.node)
 	info.DrainAdvice = c.ha.adviseDrain(c.node)
+	info.LostPrivileges = m.listLostPrivileges(ctx)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
 	}

@@ -153,6 +153,7 @@ func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err er
 		case isKnown:
 			g.Advice = "it has just started, is on its way, or is left of a failed move"
 		default:
+			g.IsHidden = true
 			g.Advice = "the token may not see it: give it VM.Audit on /vms"
 		}
 		out = append(out, g)

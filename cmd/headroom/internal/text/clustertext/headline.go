@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/verdict"
 )
 
 // Headline says in one sentence what is coming, and in another what is done about it.
@@ -52,7 +54,7 @@ func NewHeadline(c *api.Cluster, hosts []display.Host, now time.Time) Headline {
 	if slowed := ListSlowed(c); len(slowed) > 0 && !slices.ContainsFunc(hosts, isUnreachable) {
 		return tellSlowed(c, slowed[0], now)
 	}
-	return tellCalm(hosts, now)
+	return tellCalm(verdict.JudgeCapacity(c), hosts, now)
 }
 
 // ListAlerts returns the problems that need attention and have not ended, the most severe first.
@@ -60,17 +62,26 @@ func ListAlerts(c *api.Cluster) []api.HealthProblem {
 	return slices.DeleteFunc(slices.Clone(c.Problems), func(p api.HealthProblem) bool { return !p.NeedsAttention() || !p.ClearSince.IsZero() })
 }
 
-// DescribeAlerts names all problems that need attention in one line, or returns "".
+// DescribeAlerts names all problems that need attention in one line, or else why the health is unknown. It returns "" without either.
 func DescribeAlerts(c *api.Cluster) string {
 	var codes []string
 	for _, p := range ListAlerts(c) {
 		codes = append(codes, p.Code)
 	}
 	if len(codes) == 0 {
-		return ""
+		return DescribeUnknownHealth(c)
 	}
 	count := display.Count(len(codes), "problem")
 	return count + " in `headroom health`: " + strings.Join(slices.Compact(codes), ", ")
+}
+
+// DescribeUnknownHealth returns "" unless that is the verdict.
+func DescribeUnknownHealth(c *api.Cluster) string {
+	health := verdict.JudgeHealth(c.Problems, c.Health)
+	if health.State != api.VerdictUnknown {
+		return ""
+	}
+	return "Health unknown. " + describeUnknowns(health.Causes)
 }
 
 // tellActivity tells what the planners foresee or do.
@@ -96,8 +107,8 @@ func tellFirst(c *api.Cluster, hosts []display.Host, now time.Time) (Headline, b
 	return Headline{}, false
 }
 
-// tellCalm speaks only for the hosts that have answered, and gives the state of those that should have.
-func tellCalm(hosts []display.Host, now time.Time) Headline {
+// tellCalm renders the verdict on the hosts' capacity, while no planner acts.
+func tellCalm(capacity api.Verdict, hosts []display.Host, now time.Time) Headline {
 	var answered, missing []display.Host
 	for _, h := range hosts {
 		if h.Overview != nil {
@@ -106,25 +117,48 @@ func tellCalm(hosts []display.Host, now time.Time) Headline {
 			missing = append(missing, h)
 		}
 	}
+
+	others := api.NewVerdict(slices.DeleteFunc(slices.Clone(capacity.Causes), func(c api.VerdictCause) bool { return c.Code == api.CauseHostMissing })...)
+	ofOthers := "The other hosts have enough capacity for their VMs."
+	if !others.IsOK() {
+		ofOthers = others.Causes[0].Text
+	}
+
 	switch {
 	case len(missing) > 1:
-		return Headline{Trouble: display.Count(len(missing), "host") + " are unreachable.", Action: "The others have enough capacity for their VMs."}
+		return Headline{Trouble: display.Count(len(missing), "host") + " are unreachable.", Action: ofOthers}
 	case len(missing) == 1 && missing[0].Sleep != nil:
 		return Headline{Trouble: missing[0].Name + " failed to wake.", Action: "Power it on manually.", Detail: missing[0].Sleep.Problem + "."}
 	case len(missing) == 1:
-		return Headline{Trouble: missing[0].Name + " is unreachable.", Action: "The other hosts have enough capacity for their VMs.",
+		return Headline{Trouble: missing[0].Name + " is unreachable.", Action: ofOthers,
 			Detail: "The state of its VMs is unknown. headroom does not restart them on other hosts."}
-	}
-	if slices.ContainsFunc(answered, func(h display.Host) bool { return display.LacksForecast(h.Overview) }) {
-		return Headline{Action: "It is not known whether all hosts have enough capacity.", Detail: describeCalm(answered, now)}
+	case capacity.State == api.VerdictNotOK:
+		return Headline{Trouble: capacity.Causes[0].Text}
+	case capacity.State == api.VerdictUnknown:
+		return Headline{Action: "It is not known whether all hosts have enough capacity.", Detail: describeUnknowns(capacity.Causes)}
 	}
 	return Headline{Action: "All hosts have enough capacity for the forecast demand.", Detail: describeCalm(answered, now)}
+}
+
+// describeUnknowns gives the first cause, and names the hosts of the others.
+func describeUnknowns(causes []api.VerdictCause) string {
+	var others []string
+	for _, c := range causes {
+		if c.Host != "" && c.Host != causes[0].Host && !slices.Contains(others, c.Host) {
+			others = append(others, c.Host)
+		}
+	}
+
+	if len(others) == 0 {
+		return causes[0].Text
+	}
+	return causes[0].Text + " Also unknown: " + names.ListFew(others) + "."
 }
 
 func describeCalm(hosts []display.Host, now time.Time) string {
 	for _, h := range hosts {
 		switch {
-		case len(h.Overview.NotReady) > 0:
+		case len(h.Overview.NotReady) > 0: // it is paused, or stands alone
 			return h.Name + " is not planning migrations: " + h.Overview.NotReady[0] + "."
 		case display.MayBeShort(h.Overview):
 			return "If its VMs need more than expected, " + h.Name + " may become overloaded."

@@ -9,13 +9,11 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/verdict"
 )
 
-// noticeableLoss is the share of lost time from which a VM counts as slowed.
-const noticeableLoss = 0.05
-
 // IsSlowed reports whether a VM loses a noticeable share of its time to contention. loss may be nil.
-func IsSlowed(loss *api.LostTime) bool { return loss != nil && loss.Total >= noticeableLoss }
+func IsSlowed(loss *api.LostTime) bool { return loss != nil && loss.Total >= verdict.NoticeableLoss }
 
 // ListSlowed returns the VMs that are slowed by contention, the worst first.
 func ListSlowed(c *api.Cluster) []PlacedVM {

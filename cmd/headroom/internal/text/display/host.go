@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/verdict"
 )
 
 // Concern ranks what can be said of a host. The greater, the sooner an operator should know.
@@ -54,6 +56,7 @@ type Host struct {
 // DescribeHosts says of each host of a cluster what matters now, in the cluster's order.
 func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 	leaving, arriving := describeMigrations(c, now)
+	capacity := verdict.JudgeCapacity(c)
 	out := make([]Host, len(c.Hosts))
 	for i, host := range c.Hosts {
 		h := Host{ClusterHost: host}
@@ -67,6 +70,7 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 			h.Notes, h.Absence = []Note{{Unreachable, "unreachable", h.Problem}}, h.Problem
 		default:
 			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v, h.HostState()))
+			h.Notes = append(h.Notes, describeBlindSpot(capacity, &h)...)
 		}
 		if len(h.Notes) == 0 {
 			h.State = "OK " + CalmUntil(h.Overview, now)
@@ -76,6 +80,17 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 		out[i] = h
 	}
 	return out
+}
+
+// describeBlindSpot keeps a host from being called OK while the verdict on its capacity is unknown.
+func describeBlindSpot(capacity api.Verdict, h *Host) []Note {
+	for _, c := range capacity.ListUnknowns() {
+		isNoted := c.Code == api.CausePlanningSuspended && len(h.Overview.NotReady) > 0
+		if (c.Host == h.Name || c.Host == "") && !isNoted {
+			return []Note{{Noted, "load unknown", strings.TrimSuffix(strings.TrimPrefix(c.Text, h.Name+": "), ".")}}
+		}
+	}
+	return nil
 }
 
 // describeOutage is short enough for a narrow chart.

@@ -17,12 +17,29 @@ func DescribeProblem(p api.HealthProblem) string {
 	return text
 }
 
-// DescribeNoProblems returns the verdict of a health check that lists no problem.
-func DescribeNoProblems(health api.Health) string {
-	if len(health.Unchecked) > 0 {
-		return "UNKNOWN: " + Count(len(health.Unchecked), "host") + " could not be checked. No problems were found elsewhere."
+// DescribeHealth returns a verdict on the cluster's health in one line, and then a line for each thing that is unknown.
+func DescribeHealth(v api.Verdict) (lines []string) {
+	switch v.State {
+	case api.VerdictOK:
+		lines = []string{"OK: no problems found."}
+	case api.VerdictNotOK:
+		lines = []string{"NOT OK: " + Count(len(v.ListFaults()), "problem") + "."}
+	default:
+		lines = []string{"UNKNOWN: no problems found, but the check is incomplete."}
 	}
-	return "OK: no problems found."
+
+	for _, c := range v.ListUnknowns() {
+		lines = append(lines, c.Text)
+	}
+	return lines
+}
+
+// DescribeMode returns the mode in effect, and why it is below the one that was set. lowered may be nil.
+func DescribeMode(mode string, lowered *api.LoweredMode) string {
+	if lowered == nil {
+		return mode
+	}
+	return mode + ", although it was set to " + lowered.Set + ": " + lowered.Cause
 }
 
 // DescribeSilence returns a silence's expiry and reason.

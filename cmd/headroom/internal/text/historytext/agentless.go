@@ -7,17 +7,16 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/agentless"
 	"headroom/internal/storagetext"
+	"headroom/internal/verdict"
 )
 
 // NewAgentlessReport describes an assessment without agents. Each list has at most so many rows.
 func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	a, found := r.Report.Assessment, &r.Findings
-	out := Report{Title: formatTitle(&r.Report, a), Overview: NewAgentlessOverview(r)}
-	out.addSaturation(a.Balance)
+	out := Report{Title: formatTitle(&r.Report, a), Overview: newAgentlessOverview(r, true)}
 	out.addBalancing(a)
 	out.addSizes(a)
 	out.addMobility(found)
@@ -43,30 +42,20 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 }
 
 // NewAgentlessOverview ends with the step from an assessment to agents.
-func NewAgentlessOverview(r *agentless.Result) Overview {
-	o := NewOverview(&r.Capacity, &r.Findings)
+func NewAgentlessOverview(r *agentless.Result) Overview { return newAgentlessOverview(r, false) }
+
+func newAgentlessOverview(r *agentless.Result, withReport bool) Overview {
+	o := describeState(&r.Capacity, ListDoubts(r))
+	o.setRisks(verdict.JudgeAgentlessRisks(r, withReport), riskWriter{report: &r.Report})
 	o.addStep(urgentNever, adviseInstallation(&r.Findings))
 	return o
 }
 
-func (r *Report) addSaturation(hosts []api.HostBalance) {
-	const saturated = 0.9
-	var full []string
-	for _, h := range hosts {
-		if h.PeakCPUUse != nil && *h.PeakCPUUse >= saturated {
-			full = append(full, h.Host+" ("+display.Percent(*h.PeakCPUUse)+")")
-		}
-	}
-	if len(full) > 0 {
-		r.addRisk("The statistics show saturated CPUs on %s.", names.ListFew(full))
-	}
-}
-
 // ListDoubts returns the sentences that qualify the N+1 verdict of an assessment.
-func ListDoubts(f *agentless.Findings) (sentences []string) {
-	for _, u := range f.Unknowns {
-		if u.AffectsFailover {
-			sentences = append(sentences, "Uncertain: "+u.Text)
+func ListDoubts(r *agentless.Result) (sentences []string) {
+	for _, c := range verdict.JudgeAgentlessFailover(r).Causes {
+		if c.Code == api.CauseAssumption {
+			sentences = append(sentences, c.Text)
 		}
 	}
 	return sentences
@@ -157,17 +146,8 @@ func describeFullest(hosts []api.PlannedHost) string {
 }
 
 func (r *Report) addMobility(f *agentless.Findings) {
-	if len(f.Hosts) < 2 {
-		return
-	}
-	text := fmt.Sprintf("Guests that cannot migrate as they are configured: %d of %d.", len(f.Immobile), f.VMs+f.Containers)
-	if f.Containers > 0 {
-		text += " Containers migrate only with a restart."
-	}
-	if len(f.Immobile) > 0 {
-		r.Risks = append(r.Risks, text)
-	} else {
-		r.Findings = append(r.Findings, text)
+	if len(f.Hosts) > 1 && len(f.Immobile) == 0 { // otherwise it is a risk
+		r.Findings = append(r.Findings, verdict.DescribeMobility(f))
 	}
 }
 

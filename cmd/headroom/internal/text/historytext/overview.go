@@ -8,15 +8,15 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
-	"headroom/cmd/headroom/internal/text/display"
-	"headroom/internal/agentless"
-	"headroom/internal/storagetext"
+	"headroom/internal/verdict"
 )
 
 // Overview opens a report and a capacity check. Each list has the most urgent sentence first.
 type Overview struct {
 	State, Risks, Benefit []string
-	steps                 []nextStep
+	// Verdict is what Risks says.
+	Verdict api.Verdict
+	steps   []nextStep
 }
 
 // urgency orders the next steps.
@@ -42,10 +42,6 @@ func (o *Overview) addStep(u urgency, text string) {
 	}
 }
 
-func (o *Overview) addRisk(format string, args ...any) {
-	o.Risks = append(o.Risks, fmt.Sprintf(format, args...))
-}
-
 // ListSteps returns what to do next, in order of urgency.
 func (o Overview) ListSteps() (texts []string) {
 	for _, step := range slices.SortedStableFunc(slices.Values(o.steps), func(a, b nextStep) int { return cmp.Compare(a.urgency, b.urgency) }) {
@@ -63,52 +59,49 @@ func (o Overview) ListLines() (lines []string) {
 		}
 	}
 
-	risks, steps := o.Risks, o.ListSteps()
+	steps := o.ListSteps()
 	for i := range steps {
 		steps[i] = fmt.Sprintf("%d. %s", i+1, steps[i])
 	}
-	if len(risks) == 0 {
-		risks = []string{"None found beyond the state above."}
-	}
 	if len(steps) == 0 {
-		steps = []string{"Nothing to do."}
+		steps = []string{o.DescribeNoSteps()}
 	}
 
 	addSection("State:", o.State)
-	addSection("Risks:", risks)
+	addSection("Risks:", o.Risks)
 	addSection("Next:", steps)
 	addSection("Benefit:", o.Benefit)
 	return lines
 }
 
-// NewOverview sums up a capacity check. assessed is nil if agents have answered.
-func NewOverview(c *api.Capacity, assessed *agentless.Findings) (o Overview) {
+// NewOverview sums up a capacity check of agents.
+func NewOverview(c *api.Capacity) Overview {
+	o := describeState(c, nil)
+	o.setRisks(verdict.JudgeRisks(c, nil), riskWriter{c.Problems, &api.ClusterReport{}})
+	return o
+}
+
+// describeState returns an overview without risks. doubts are those of an assessment.
+func describeState(c *api.Capacity, doubts []string) (o Overview) {
 	if len(c.Hosts) == 0 && len(c.Silent) == 0 {
-		o.State = []string{"N+1 unknown: the capacity could not be checked."}
+		o.State = []string{verdict.NotChecked}
 		o.addStep(urgentFailover, "Check N+1 with `headroom capacity`.")
 		return o
 	}
 
-	o.State = []string{c.Summary()}
-	for _, h := range c.Silent {
-		o.addRisk("No data from %s: %s.", h.Host, h.Problem)
-	}
-	o.Risks = append(o.Risks, c.ExplainQuorum()...)
-	if assessed != nil {
-		o.State = append(o.State, ListDoubts(assessed)...)
-	}
-	isUncertain := len(o.State) > 1
-	if isUncertain {
+	o.State = append([]string{c.Summary()}, doubts...)
+	if len(doubts) > 0 {
 		o.addStep(urgentFailover, "Clear up what is uncertain before you rely on this verdict.")
 	}
 
 	o.addFailoverStep(c)
-	o.addLowStorage(c.Storage, cmp.Or(assessed, &agentless.Findings{}).FullStorages)
 	if c.Runway != nil && len(c.Unplaced) == 0 {
 		o.addRunway(c.Runway)
-		o.addPeaks(c)
+		if !verdict.HasExcessPeak(c) {
+			o.State = append(o.State, c.ExplainPeaks()...)
+		}
 	}
-	if !isUncertain {
+	if len(doubts)+len(c.Verdict.ListUnknowns()) == 0 {
 		o.addSpareHosts(c)
 	}
 	return o
@@ -158,13 +151,6 @@ func (o *Overview) addRunway(r *api.Runway) {
 
 	const maxListed = 3
 	for _, t := range r.Trends[:min(len(r.Trends), maxListed)] {
-		if t.IsUnclear && r.State == api.RunwayEnds {
-			o.addRisk("The growth of %s is unclear, so it may run out sooner.", t.Name())
-		}
-		isOvertaken := r.State == api.RunwayExhausted && t.Resource != api.ResourceStorage
-		if t.State == api.RunwayEnds && !isOvertaken && !strings.Contains(r.Summary(), t.DescribeEnd()) {
-			o.addRisk("At the present growth, %s.", t.DescribeEnd())
-		}
 		if t.State == api.RunwayEnds && t.Resource == api.ResourceStorage && t.Limit-t.Level > lowStorageDays*t.PerDay {
 			o.addStep(urgentGrowth, "Find out what grows in "+t.Name()+".")
 		}
@@ -177,15 +163,6 @@ func (o *Overview) addRunway(r *api.Runway) {
 	}
 }
 
-func (o *Overview) addPeaks(c *api.Capacity) {
-	if slices.ContainsFunc(c.Peaks, func(p api.StoredPeak) bool { return p.Level > p.Capacity }) {
-		o.Risks = append(o.Risks, c.ExplainPeaks()...)
-		o.addStep(urgentGrowth, "Check whether the earlier peak can return.")
-	} else {
-		o.State = append(o.State, c.ExplainPeaks()...)
-	}
-}
-
 // addSpareHosts advises giving up no host while the load grows.
 func (o *Overview) addSpareHosts(c *api.Capacity) {
 	if c.Surplus != nil && c.Surplus.HostHours > 0 && (c.Runway == nil || !c.Runway.HasGrowth()) {
@@ -195,45 +172,3 @@ func (o *Overview) addSpareHosts(c *api.Capacity) {
 
 // A pool that is full within lowStorageDays is low on space.
 const lowStorageDays = 14
-
-func (o *Overview) addLowStorage(pools []api.StoragePool, others []agentless.FullStorage) {
-	const maxListed = 3
-	var risks, low []string
-	addStorage := func(name, host, state string) {
-		if host != "" {
-			name += " on " + host
-		}
-		risks = append(risks, "Storage "+name+" "+state+".")
-		low = append(low, name)
-	}
-
-	for _, pool := range pools {
-		if pool.Data.IsLow {
-			addStorage(pool.Name, pool.Host, storagetext.DescribeSpace(&pool.Data))
-		}
-		if pool.Metadata != nil && pool.Metadata.IsLow {
-			addStorage(pool.Name+" (metadata)", pool.Host, storagetext.DescribeSpace(pool.Metadata))
-		}
-	}
-	for _, s := range others {
-		addStorage(s.Name, s.Host, "is "+display.Percent(s.UsedShare)+" full")
-	}
-	if len(low) > 0 {
-		o.addStep(urgentOutage, "Free or add space in storage "+names.ListFew(low)+".")
-	}
-
-	low = nil
-	for _, pool := range pools {
-		if pool.Unknown == api.SpaceNoAnswer {
-			addStorage(pool.Name, pool.Host, "is not active, or does not answer")
-		}
-	}
-	if len(low) > 0 {
-		o.addStep(urgentOutage, "Check the storage that is inactive or does not answer: "+names.ListFew(low)+".")
-	}
-
-	o.Risks = append(o.Risks, risks[:min(len(risks), maxListed)]...)
-	if len(risks) > maxListed {
-		o.addRisk("Further storage problems: %d.", len(risks)-maxListed)
-	}
-}

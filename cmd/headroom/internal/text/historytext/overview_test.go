@@ -9,7 +9,7 @@ import (
 )
 
 func TestOverviewIsInOrderOfUrgency(t *testing.T) {
-	report := &api.ClusterReport{Problems: []api.HealthProblem{{Text: "libvirt hangs"}}, Assessment: &api.Assessment{
+	report := &api.ClusterReport{Health: api.NewVerdict(), Problems: []api.HealthProblem{{Text: "libvirt hangs"}}, Assessment: &api.Assessment{
 		Oversized:  []api.OversizedVM{{VCPUs: 8, SuggestedVCPUs: 2, Days: 14}},
 		Undersized: []api.SizedVM{{Name: "db1"}},
 	}}
@@ -27,8 +27,9 @@ func TestNoHostIsGivenUpWhileTheLoadGrows(t *testing.T) {
 	for perDay, want := range map[float64]int{0: 1, 1: 0} {
 		runway := &api.Runway{Trends: []api.RunwayTrend{{Resource: api.ResourceCPU, PerDay: perDay}}}
 		c := &api.Capacity{Hosts: []api.Loss{{Fits: true}}, Runway: runway, Surplus: &api.Surplus{Always: []string{"hv1"}, HostHours: 168}}
+		c.Health = api.NewVerdict()
 
-		if steps := NewOverview(c, nil).ListSteps(); len(steps) != want {
+		if steps := NewOverview(c).ListSteps(); len(steps) != want {
 			t.Errorf("growth of %g: %q", perDay, steps)
 		}
 	}

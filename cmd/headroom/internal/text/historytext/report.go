@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/verdict"
 )
 
 const (
@@ -63,22 +63,14 @@ func NewReport(r *api.ClusterReport, rows int) Report {
 // NewReportWithCapacity is NewReport with N+1, and with the runway, if any, in place of the memory trend.
 func NewReportWithCapacity(r *api.ClusterReport, capacity *api.Capacity, rows int) Report {
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
-	out := Report{Title: formatTitle(r, a), Overview: NewOverview(capacity, nil)}
-	out.addProblems(r.Problems, capacity)
+	out := Report{Title: formatTitle(r, a), Overview: describeState(capacity, nil)}
+	out.setRisks(verdict.JudgeRisks(capacity, r), riskWriter{r.Problems, r})
 	out.addBenefit(a, sums, r.At)
 
 	waited, slowed, _ := a.ListGuests()
-	if len(slowed) > 0 {
-		worst := &slowed[0]
-		count := display.Guests(len(a.Slowed), len(slowed)-len(a.Slowed))
-		out.addRisk("%s lost time to contention, %s most (%s).", count, worst.Name, display.Loss(worst.Loss))
-		out.addStep(urgentContention, "See when "+worst.Name+" was slow with `headroom history VM`.")
-	}
-	out.addSlowStorages(a.SlowStorages)
 	for _, h := range r.Hosts {
-		out.addHost(&h, a)
+		out.addHost(&h)
 	}
-	out.Notes = append(out.Notes, DescribeMissing(a.Missing)...)
 
 	out.Tables = append([]Table{tabulateHosts(r, a, capacity)}, out.addPlan(a)...)
 	if r.Assessment == nil {
@@ -124,27 +116,6 @@ func (r *Report) addFinding(format string, args ...any) {
 
 func (r *Report) addLimit(format string, args ...any) {
 	r.Limits = append(r.Limits, fmt.Sprintf(format, args...))
-}
-
-// addProblems puts them before the other risks. It leaves out those of which the capacity check has newer news.
-func (r *Report) addProblems(problems []api.HealthProblem, c *api.Capacity) {
-	const maxListed = 5
-	problems = slices.DeleteFunc(slices.Clone(problems), func(p api.HealthProblem) bool {
-		return len(c.Hosts) > 0 && (p.Code == "n_plus_1_lost" || p.Code == "runway_short")
-	})
-	if len(problems) == 0 {
-		return
-	}
-
-	var risks []string
-	for _, p := range problems[:min(len(problems), maxListed)] {
-		risks = append(risks, fmt.Sprintf("Open problem (%s): %s.", p.Severity, display.DescribeProblem(p)))
-	}
-	if len(problems) > maxListed {
-		risks = append(risks, fmt.Sprintf("Further open problems: %d.", len(problems)-maxListed))
-	}
-	r.Risks = append(risks, r.Risks...)
-	r.addStep(urgentOutage, "Fix the open problems: `headroom health` has the remedies.")
 }
 
 // IsClear reports whether the difference between two estimates of CPU wait stands out from their error.
@@ -274,11 +245,9 @@ func (r *Report) addContention(sums totals, hadNoEffect bool) {
 }
 
 func (r *Report) addActivity(a *api.Assessment) {
-	done, standing, failed := map[string]int{}, map[string]int{}, 0
+	done, standing := map[string]int{}, map[string]int{}
 	for _, m := range a.Migrations {
-		if m.Failed {
-			failed++
-		} else {
+		if !m.Failed {
 			done[NamePurpose(m.Purpose)]++
 		}
 	}
@@ -289,9 +258,6 @@ func (r *Report) addActivity(a *api.Assessment) {
 	}
 	if len(done) > 0 {
 		r.addFinding("Migrations by cause: %s.", listCounts(done))
-	}
-	if failed > 0 {
-		r.addRisk("Migrations that failed or were cancelled: %d.", failed)
 	}
 	if len(standing) > 0 {
 		r.addStep(urgentContention, "Apply the standing advice ("+listCounts(standing)+") with `headroom approve VM`.")
@@ -338,16 +304,10 @@ func describeEnd(t *api.MemoryTrend, limit float64, at *time.Time) string {
 	return "runs out around " + at.Local().Format("January 2006")
 }
 
-func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {
+func (r *Report) addHost(h *api.HostReport) {
 	own := h.Report
 	if own == nil {
-		if !slices.ContainsFunc(a.Missing, func(m api.SilentHost) bool { return m.Host == h.Name }) {
-			r.Notes = append(r.Notes, DescribeMissing([]api.SilentHost{{Host: h.Name, Problem: h.Problem}})...)
-		}
 		return
-	}
-	if c := own.Foreseen; c != nil {
-		r.Risks = append(r.Risks, "According to its current forecast, "+clustertext.WillBeShort(h.Name, c.Resource, c.At, own.At))
 	}
 	if e := own.Earlier; e != nil {
 		full := "" // some VMs may have no imported history, so a low sum proves nothing

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/names"
@@ -12,12 +11,6 @@ import (
 )
 
 func (r *Report) addSizes(a *api.Assessment) {
-	_, _, growing := a.ListGuests()
-	if len(growing) > 0 {
-		r.addRisk("At its present growth, %s uses all its memory around %s.", growing[0].Name, growing[0].FullAt.Local().Format(time.DateOnly))
-		r.addStep(urgentContention, "Look for a memory leak in "+growing[0].Name+", or give it more memory.")
-	}
-
 	r.addStep(urgentContention, adviseOnVMs("Enlarge the VMs that reach their own limit", a.Undersized))
 	r.addStep(urgentSaving, adviseShrinking(a.Oversized))
 	r.addStep(urgentSaving, adviseOnVMs("Ask whether these idle VMs are still needed", a.Idle))

@@ -39,13 +39,3 @@ func describeStorageIncident(vm, when string, i *api.Incident) (verdict, evidenc
 	}
 	return fmt.Sprintf("%s waited for its disks on %s.", vm, storage), evidence
 }
-
-func (r *Report) addSlowStorages(storages []api.SlowStorage) {
-	for _, s := range storages {
-		text := fmt.Sprintf("Shared storage %s delayed %s.", s.Name, strings.Join(s.Victims, ", "))
-		if len(s.Consumers) > 0 {
-			text += " Its largest consumers, by their peaks: " + strings.Join(s.Consumers, ", ") + "."
-		}
-		r.addRisk("%s", text)
-	}
-}

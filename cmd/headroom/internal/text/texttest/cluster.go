@@ -14,7 +14,7 @@ var Noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.Local)
 
 // NewCluster returns a calm cluster of n hosts with ten VMs each.
 func NewCluster(n int) *api.Cluster {
-	c := &api.Cluster{Name: "prod", AskedBy: "hv1", At: Noon}
+	c := &api.Cluster{Name: "prod", AskedBy: "hv1", At: Noon, Health: api.NewVerdict()}
 	value, high := 12.0, 14.0
 	curve := func(from time.Time, step time.Duration, n int) api.Curve {
 		out := api.Curve{From: from, StepS: step.Seconds()}

@@ -1,0 +1,192 @@
+package agent
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/health"
+	"headroom/agent/internal/resource"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/names"
+	"headroom/agent/platform"
+	"headroom/agent/vms"
+	"headroom/planner"
+)
+
+const (
+	// maxViewAge is how long the loop may publish nothing.
+	maxViewAge = time.Minute
+	// After a host has left or returned, the cluster is unstable for three minutes. That counts from unstableDoubtTime,
+	// so the verdict is unknown after four. It is a problem only if it outlasts a reboot.
+	unstableDoubtTime   = 90 * time.Second
+	unstableProblemTime = 10 * time.Minute
+)
+
+// findBlindSpots returns whatever keeps this host from measuring, planning or acting as configured.
+func (c *hostChecker) findBlindSpots(now *view.View) findings {
+	return slices.Concat(c.findMissingData(now), c.findSuspendedPlanning(now), c.findUnmeasuredGuests(now), findSamplerLimit(now),
+		c.findUnmeasuredPools(), c.findLoweredMode(), c.findLostPrivileges(), c.findBlockedMigrations())
+}
+
+// findMissingData leaves out what findDamage reports.
+func (c *hostChecker) findMissingData(now *view.View) (found findings) {
+	reported := 0
+	if _, isFull := c.a.findDiskShortage(); isFull {
+		reported++
+	}
+	if len(now.Host.Missing) > reported && c.a.checkJournal() == nil {
+		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
+	}
+	return found
+}
+
+// membershipWatch measures for how long a cluster is unstable without a cause that an operator has chosen.
+type membershipWatch struct {
+	members   int
+	settledAt time.Time
+}
+
+// measureInstability begins anew when a host is added, and while one is down for maintenance.
+func (w *membershipWatch) measureInstability(isStable bool, members []hosts.Host) time.Duration {
+	isInMaintenance := slices.ContainsFunc(members, func(h hosts.Host) bool { return h.Presence == api.PresenceMaintenance })
+	if isStable || isInMaintenance || len(members) > w.members {
+		w.settledAt = time.Now()
+	}
+
+	w.members = max(w.members, len(members))
+	return time.Since(w.settledAt)
+}
+
+// findSuspendedPlanning asks the planner, so that it covers each of its reasons but those of findMissingData.
+func (c *hostChecker) findSuspendedPlanning(now *view.View) (found findings) {
+	a := c.a
+	if !a.IsAlive(maxViewAge) {
+		found.add(health.PlanningSuspended, "it plans no migrations: its agent no longer samples the guests")
+		return found
+	}
+	if a.opts.Mesh == nil {
+		return nil
+	}
+
+	host, policy := now.Host, a.policy()
+	unstableFor := c.membership.measureInstability(host.View.Stable, a.hosts.List())
+	host.Paused, policy.Quiet = "", nil
+	host.View.Stable = unstableFor < unstableDoubtTime
+	if len(a.hosts.ListLivePeers()) == 0 { // only an answer of a peer lowers the score
+		host.HealthScore = 0
+	}
+
+	refusals := slices.DeleteFunc(planner.CauseContention.HostRefusals(time.Now(), &host, &policy), func(r planner.Refusal) bool {
+		return r.Kind == planner.RefuseMissingData && (len(host.Missing) > 0 || len(host.VMs) == 0)
+	})
+	if len(refusals) == 0 {
+		return nil
+	}
+
+	isOnlyUnstable := len(refusals) == 1 && !host.View.Stable
+	return findings{{Code: health.PlanningSuspended, Text: "it plans no migrations: " + refusals[len(refusals)-1].Text,
+		IsPremature: isOnlyUnstable && unstableFor < unstableProblemTime}}
+}
+
+// findUnmeasuredGuests leaves out the guests for which another problem stands.
+func (c *hostChecker) findUnmeasuredGuests(now *view.View) (found findings) {
+	if !now.Host.Complete {
+		return nil
+	}
+
+	var guests []string
+	var reason string
+	moving := c.a.driver.Snapshot().MovingVMs()
+	for i := range now.VMs {
+		vm := &now.VMs[i]
+		isExplained := vm.OverLimit || vm.Usage.Outage != resource.NoOutage || health.IsHung(&vm.Domain) || slices.Contains(moving, vm.Domain.ID)
+		if why := whyUnmeasured(vm); why != "" && !isExplained {
+			guests, reason = append(guests, vm.Domain.Name), cmp.Or(reason, why)
+		}
+	}
+	for _, other := range now.OtherGuests {
+		if other.IsHidden {
+			guests, reason = append(guests, other.Name), cmp.Or(reason, other.Advice)
+		}
+	}
+
+	if len(guests) > 0 {
+		found.add(health.GuestsUnmeasured, "it does not measure "+names.ListFew(guests)+": "+reason)
+	}
+	return found
+}
+
+// whyUnmeasured returns "" for a guest that is measured, is not meant to run, or has just started or arrived.
+func whyUnmeasured(vm *vms.VM) string {
+	switch {
+	case vm.Domain.State == platform.NoState:
+		return "the hypervisor does not report its state"
+	case vm.Domain.State != platform.Running || vm.Domain.Incoming || vm.IsStarting:
+		return ""
+	}
+	return cmp.Or(vm.WhyUnmeasured, vm.WhyUnanswered)
+}
+
+func findSamplerLimit(now *view.View) (found findings) {
+	unmeasured := 0
+	for i := range now.VMs {
+		if now.VMs[i].OverLimit {
+			unmeasured++
+		}
+	}
+
+	if unmeasured > 0 {
+		found.add(health.SamplerLimit, fmt.Sprintf("the sampler is at its limit, and does not measure %d of its VMs", unmeasured))
+	}
+	return found
+}
+
+// findUnmeasuredPools leaves a host alone whose guests wait for a shared storage. That is a problem of the cluster.
+func (c *hostChecker) findUnmeasuredPools() (found findings) {
+	for _, storage := range c.a.sharedStorage.ListStates() {
+		if storage.Outage != resource.NoOutage {
+			return nil
+		}
+	}
+
+	for _, pool := range c.a.describeStorage() {
+		if pool.Unknown == api.SpaceNoAnswer {
+			found.addAbout(health.PoolUnmeasured, pool.Name, "storage "+pool.Name+" is not active, or does not answer")
+		}
+	}
+	return found
+}
+
+// findLoweredMode leaves out a maintenance that an operator has begun on the platform.
+func (c *hostChecker) findLoweredMode() (found findings) {
+	lowered := c.a.findLoweredMode()
+	if lowered != nil && lowered.Cause != c.a.hostInfo().Maintenance {
+		found.add(health.ModeLowered, "it only advises, although its mode was set to "+lowered.Set+": "+lowered.Cause)
+	}
+	return found
+}
+
+func (c *hostChecker) findLostPrivileges() (found findings) {
+	if lost := c.a.hostInfo().LostPrivileges; len(lost) > 0 {
+		found.add(health.PrivilegeLost, "its token has lost "+names.ListFew(lost))
+	}
+	return found
+}
+
+func (c *hostChecker) findBlockedMigrations() (found findings) {
+	checker, canCheck := c.a.driver.(driver.MigrationChecker)
+	if isConnected, _ := c.a.driver.Connected(); !canCheck || !isConnected {
+		return nil
+	}
+
+	if err := checker.CheckMigrations(); err != nil {
+		found.add(health.MigrationsBlocked, "no running VM can leave or arrive: "+err.Error())
+	}
+	return found
+}

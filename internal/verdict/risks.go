@@ -1,0 +1,261 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/internal/plural"
+	"headroom/internal/storagetext"
+)
+
+const (
+	// leastLossTime is for how long a guest's mean loss must have been measured. A shorter one counts only as an incident.
+	leastLossTime = 30 * time.Minute
+	// maxTrends is how many trends of a runway are risks. The first ones end soonest.
+	maxTrends = 3
+)
+
+// risks collects causes, the most urgent first.
+type risks []api.VerdictCause
+
+func (r *risks) add(code api.CauseCode, subject, format string, args ...any) {
+	*r = append(*r, api.VerdictCause{Code: code, Subject: subject, Text: fmt.Sprintf(format, args...)})
+}
+
+func (r *risks) addUnknown(code api.CauseCode, host, text string) {
+	*r = appendNew(*r, api.VerdictCause{Code: code, IsUnknown: true, Host: host, Text: text})
+}
+
+// CompleteCapacity sets the verdicts of a capacity check, unless it has them.
+func CompleteCapacity(c *api.Capacity) {
+	if c.Verdict.State == "" {
+		c.Verdict = c.JudgeFailover()
+		c.Risks = JudgeRisks(c, nil)
+	}
+}
+
+// JudgeRisks says whether a capacity check shows a risk, or the report that was made with it. report may be nil.
+// A zero capacity has failed.
+func JudgeRisks(c *api.Capacity, report *api.ClusterReport) api.Verdict {
+	health, problems := c.Health, c.Problems
+	if report != nil {
+		health, problems = report.Health, report.Problems
+	}
+
+	var r risks
+	r.addProblems(problems, c)
+	r.addCapacity(c)
+	if report != nil {
+		r.addHistory(report)
+	}
+
+	for _, cause := range listHealthUnknowns(health) {
+		if cause.Code != api.CauseHostMissing || len(c.Silent) == 0 {
+			r = appendNew(r, cause)
+		}
+	}
+	return api.NewVerdict(r...)
+}
+
+// addProblems leaves out those of which the capacity check has newer news.
+func (r *risks) addProblems(problems []api.HealthProblem, c *api.Capacity) {
+	for _, p := range problems {
+		cause := p.AsCause()
+		if len(c.Hosts) == 0 || cause.Code != api.CauseFailoverLost && cause.Code != api.CauseRunwayShort {
+			*r = append(*r, cause)
+		}
+	}
+}
+
+func (r *risks) addCapacity(c *api.Capacity) {
+	if len(c.Hosts)+len(c.Silent) == 0 {
+		r.addUnknown(api.CauseNotChecked, "", NotChecked)
+		return
+	}
+
+	failover := c.Verdict
+	if failover.State == "" {
+		failover = c.JudgeFailover()
+	}
+	*r = appendNew(*r, failover.Causes...)
+
+	for _, h := range c.Silent {
+		r.addUnknown(api.CauseHostMissing, h.Host, describeMissingHost(h.Host, h.Problem))
+	}
+	for _, sentence := range c.ExplainQuorum() {
+		r.add(api.CauseFailoverLost, "quorum", "%s", sentence)
+	}
+
+	r.addStorage(c.Storage)
+	if c.Runway == nil || len(c.Unplaced) > 0 {
+		return
+	}
+
+	r.addRunway(c.Runway)
+	if HasExcessPeak(c) {
+		for _, sentence := range c.ExplainPeaks() {
+			r.add(api.CauseEarlierPeak, "", "%s", sentence)
+		}
+	}
+}
+
+// NotChecked is the state of N+1 without a capacity check.
+const NotChecked = "N+1 unknown: the capacity could not be checked."
+
+// HasExcessPeak reports whether a peak of the stored history would not fit after a failure.
+func HasExcessPeak(c *api.Capacity) bool {
+	return slices.ContainsFunc(c.Peaks, func(p api.StoredPeak) bool { return p.Level > p.Capacity })
+}
+
+func (r *risks) addStorageState(code api.CauseCode, name, host, state string) {
+	if host != "" {
+		name += " on " + host
+	}
+	r.add(code, name, "Storage %s %s.", name, state)
+}
+
+func (r *risks) addStorage(pools []api.StoragePool) {
+	for _, pool := range pools {
+		if pool.Data.IsLow {
+			r.addStorageState(api.CauseStorageSpaceLow, pool.Name, pool.Host, storagetext.DescribeSpace(&pool.Data))
+		}
+		if pool.Metadata != nil && pool.Metadata.IsLow {
+			r.addStorageState(api.CauseStorageSpaceLow, pool.Name+" (metadata)", pool.Host, storagetext.DescribeSpace(pool.Metadata))
+		}
+	}
+
+	for _, pool := range pools {
+		if pool.Unknown == api.SpaceNoAnswer {
+			r.addStorageState(api.CauseStorageUnmeasured, pool.Name, pool.Host, "is not active, or does not answer")
+		}
+	}
+}
+
+// addRunway takes a history that is too young for a trend as no gap.
+func (r *risks) addRunway(runway *api.Runway) {
+	switch runway.State {
+	case api.RunwayEnds, api.RunwayExhausted:
+		r.add(api.CauseRunwayShort, "", "%s", runway.Summary())
+	case api.RunwayUnknown:
+		r.addUnknown(api.CauseRunwayUnknown, "", runway.Summary())
+	}
+
+	for _, t := range runway.Trends[:min(len(runway.Trends), maxTrends)] {
+		if t.IsUnclear && runway.State == api.RunwayEnds {
+			r.add(api.CauseRunwayShort, t.Name(), "The growth of %s is unclear, so it may run out sooner.", t.Name())
+		}
+
+		isOvertaken := runway.State == api.RunwayExhausted && t.Resource != api.ResourceStorage
+		if t.State == api.RunwayEnds && !isOvertaken && !strings.Contains(runway.Summary(), t.DescribeEnd()) {
+			r.add(api.CauseRunwayShort, t.Name(), "At the present growth, %s.", t.DescribeEnd())
+		}
+	}
+}
+
+func (r *risks) addHistory(report *api.ClusterReport) {
+	a := cmp.Or(report.Assessment, &api.Assessment{})
+	r.addIncidents(report, a)
+	if slowed := ListSlowed(a); len(slowed) > 0 {
+		r.add(api.CauseGuestsSlowed, slowed[0].Name, "%s lost time to contention, %s most.", plural.Count(len(slowed), "guest"), slowed[0].Name)
+	}
+	for _, s := range a.SlowStorages {
+		r.add(api.CauseStorageSlow, s.Name, "%s", describeSlowStorage(s))
+	}
+
+	for _, h := range report.Hosts {
+		if h.Report != nil && h.Report.Foreseen != nil {
+			*r = append(*r, newContentionCause(h.Name, h.Report.Foreseen))
+		}
+	}
+
+	failed := slices.DeleteFunc(slices.Clone(a.Migrations), func(m api.PastMigration) bool { return !m.Failed })
+	if len(failed) > 0 {
+		r.add(api.CauseMigrationsFailed, "", "Migrations that failed or were cancelled: %d.", len(failed))
+	}
+
+	r.addGrowingGuest(a)
+	r.addMissingHistory(report, a)
+}
+
+func describeSlowStorage(s api.SlowStorage) string {
+	text := fmt.Sprintf("Shared storage %s delayed %s.", s.Name, strings.Join(s.Victims, ", "))
+	if len(s.Consumers) > 0 {
+		text += " Its largest consumers, by their peaks: " + strings.Join(s.Consumers, ", ") + "."
+	}
+	return text
+}
+
+// ListSlowed returns the guests whose mean loss rests on enough data to be a risk, the worst first.
+func ListSlowed(a *api.Assessment) []api.Consumer {
+	_, slowed, _ := a.ListGuests()
+	return slices.DeleteFunc(slices.Clone(slowed), func(c api.Consumer) bool {
+		return c.LossMeasuredS > 0 && c.LossMeasuredS < leastLossTime.Seconds()
+	})
+}
+
+// addIncidents names the worst one. Of an earlier release, only the worst CPU wait of the whole period is known.
+func (r *risks) addIncidents(report *api.ClusterReport, a *api.Assessment) {
+	incidents := a.Incidents
+	if report.Health.State == "" && len(incidents) == 0 {
+		incidents = listRecentWaits(a, report.At)
+	}
+	if len(incidents) == 0 {
+		return
+	}
+
+	worst := incidents[0]
+	text := fmt.Sprintf("%s on %s lost %.0f %% of its time to contention for %s", worst.Name, worst.Host, 100*worst.Share, worst.Resource)
+	if worst.LastedS > 0 {
+		text += ", for " + plural.Count(int(worst.LastedS/60+0.5), "minute")
+	}
+	text += "."
+
+	var others []string
+	for _, incident := range incidents[1:] {
+		others = append(others, incident.Name)
+	}
+	if len(others) > 0 {
+		text += " Also slowed in the last week: " + names.ListFew(others) + "."
+	}
+	*r = append(*r, api.VerdictCause{Code: api.CauseIncident, Host: worst.Host, Subject: worst.Name, At: worst.From, Text: text})
+}
+
+func listRecentWaits(a *api.Assessment, now time.Time) (incidents []api.GuestIncident) {
+	const leastWait = 60 // core-seconds
+	waited, _, _ := a.ListGuests()
+	for _, c := range waited {
+		if c.WorstAt != nil && now.Sub(*c.WorstAt) < api.IncidentAge && c.WaitCS >= leastWait {
+			incidents = append(incidents, api.GuestIncident{VM: c.ID, Name: c.Name, Host: strings.Join(c.Hosts, " or "),
+				From: *c.WorstAt, Share: c.WorstWaitShare, Resource: api.ResourceCPU})
+		}
+	}
+	return incidents
+}
+
+func (r *risks) addGrowingGuest(a *api.Assessment) {
+	if _, _, growing := a.ListGuests(); len(growing) > 0 {
+		*r = append(*r, api.VerdictCause{Code: api.CauseGuestMemoryGrows, Subject: growing[0].Name, At: growing[0].FullAt,
+			Text: "At its present growth, " + growing[0].Name + " uses all its memory."})
+	}
+}
+
+// addMissingHistory leaves out the hosts that the capacity check misses too.
+func (r *risks) addMissingHistory(report *api.ClusterReport, a *api.Assessment) {
+	missing := slices.Clone(a.Missing)
+	for _, h := range report.Hosts {
+		if h.Report == nil {
+			missing = append(missing, api.SilentHost{Host: h.Name, Problem: h.Problem})
+		}
+	}
+
+	for _, m := range missing {
+		if !slices.ContainsFunc(*r, func(c api.VerdictCause) bool { return c.Code == api.CauseHostMissing && c.Host == m.Host }) {
+			r.addUnknown(api.CauseHistoryMissing, m.Host, fmt.Sprintf("Data of %s is missing: %s.", m.Host, m.Problem))
+		}
+	}
+}

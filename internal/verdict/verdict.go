@@ -1,0 +1,131 @@
+// Package verdict answers the questions that several commands and pages ask: whether the cluster is healthy, whether
+// every host has enough capacity, and whether there are risks. That about N+1 is api.Capacity.JudgeFailover.
+//
+// Agents put these verdicts into their answers. Clients call the same functions for the answers of earlier releases,
+// and only render the result. It must do no I/O and read no clock.
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+)
+
+// NoticeableLoss is the share of lost time from which a guest counts as slowed.
+const NoticeableLoss = 0.05
+
+// JudgeHealth says whether the cluster is healthy. It takes what is unknown from the verdict that came with the
+// problems, so a client can leave some of them out. A silence changes no verdict.
+func JudgeHealth(problems []api.HealthProblem, answered api.Verdict) api.Verdict {
+	var causes []api.VerdictCause
+	for _, p := range problems {
+		if p.Severity != api.SeverityInfo {
+			causes = append(causes, p.AsCause())
+		}
+	}
+	return api.NewVerdict(append(causes, listHealthUnknowns(answered)...)...)
+}
+
+func listHealthUnknowns(answered api.Verdict) []api.VerdictCause {
+	if answered.State == "" {
+		return []api.VerdictCause{{Code: api.CauseEarlierRelease, IsUnknown: true,
+			Text: "The answering agent is of an earlier release, which does not report unmeasured guests or suspended planning."}}
+	}
+	return answered.ListUnknowns()
+}
+
+// JudgeCapacity says whether every host has enough capacity for its guests, now and by its forecasts.
+func JudgeCapacity(c *api.Cluster) api.Verdict {
+	var causes []api.VerdictCause
+	for i := range c.Hosts {
+		causes = append(causes, listHostCauses(c, &c.Hosts[i])...)
+	}
+	return api.NewVerdict(appendNew(causes, api.ListBlindSpots(c.Problems, c.Health)...)...)
+}
+
+// appendNew leaves out a cause if the list has one with its code for its host.
+func appendNew(causes []api.VerdictCause, more ...api.VerdictCause) []api.VerdictCause {
+	known := len(causes)
+	for _, c := range more {
+		if !slices.ContainsFunc(causes[:known], func(other api.VerdictCause) bool { return other.Code == c.Code && other.Host == c.Host }) {
+			causes = append(causes, c)
+		}
+	}
+	return causes
+}
+
+func listHostCauses(c *api.Cluster, h *api.ClusterHost) (causes []api.VerdictCause) {
+	addUnknown := func(code api.CauseCode, text string) {
+		causes = append(causes, api.VerdictCause{Code: code, IsUnknown: true, Host: h.Name, Text: text})
+	}
+
+	v, state := h.Overview, h.HostState()
+	if v == nil {
+		if state.MayRunVMs() && state.Presence != api.PresenceMaintenance {
+			addUnknown(api.CauseHostMissing, describeMissingHost(h.Name, cmp.Or(h.Problem, "it is unreachable")))
+		}
+		return causes
+	}
+
+	if isSuspended(c, v) {
+		addUnknown(api.CausePlanningSuspended, h.Name+" is not planning migrations: "+strings.Join(v.NotReady, "; ")+".")
+	}
+	if unmeasured := listUnmeasured(v); len(unmeasured) > 0 {
+		addUnknown(api.CauseGuestsUnmeasured, h.Name+" does not measure "+names.ListFew(unmeasured)+".")
+	}
+	return append(causes, listShortages(h.Name, v)...)
+}
+
+func describeMissingHost(host, problem string) string {
+	return fmt.Sprintf("No data from %s: %s.", host, problem)
+}
+
+// isSuspended leaves out the reasons that the operator has chosen. Overview.NotReady has one for a pause, and one for a standalone host.
+func isSuspended(c *api.Cluster, v *api.Overview) bool {
+	chosen := 0
+	if c.Pause.Paused {
+		chosen++
+	}
+	if len(c.Hosts) == 1 {
+		chosen++
+	}
+
+	lacksForecast := v.CountGuests() > 0 && len(v.Soon.Cores)+len(v.Day.Cores) == 0
+	return len(v.NotReady) > chosen || len(v.NotReady) > 0 && lacksForecast
+}
+
+func listUnmeasured(v *api.Overview) (unmeasured []string) {
+	for _, guest := range v.ListGuests() {
+		if guest.State == "running" && guest.DemandCores == nil && !guest.IsStarting {
+			unmeasured = append(unmeasured, guest.Name)
+		}
+	}
+	return unmeasured
+}
+
+func listShortages(host string, v *api.Overview) (causes []api.VerdictCause) {
+	if c := v.Contention; c != nil {
+		causes = append(causes, newContentionCause(host, c))
+	}
+
+	for _, guest := range v.ListGuests() {
+		if guest.Loss != nil && guest.Loss.Total >= NoticeableLoss {
+			text := fmt.Sprintf("%s on %s loses time to contention.", guest.Name, host)
+			return append(causes, api.VerdictCause{Code: api.CauseGuestsSlowed, Host: host, Subject: guest.Name, Text: text})
+		}
+	}
+	return causes
+}
+
+func newContentionCause(host string, c *api.Contention) api.VerdictCause {
+	resource := cmp.Or(c.Resource, string(api.ResourceCPU)) // earlier releases name none
+	if c.IsMeasured {
+		return api.VerdictCause{Code: api.CauseContention, Host: host, Subject: resource, At: c.At, Text: host + " is short of " + resource + "."}
+	}
+	return api.VerdictCause{Code: api.CauseContentionForecast, Host: host, Subject: resource, At: c.At,
+		Text: host + " is forecast to run short of " + resource + "."}
+}
