@@ -435,7 +435,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.commands, Decisions: a.decisions, Migrations: a.migrations,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, FindMemoryNeed: a.findMemoryNeed,
-		DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode, FindLoweredMode: a.findLoweredMode,
+		DescribeVM: a.describeCurrent, Health: a.health, SetMode: a.setMode, FindLoweredMode: a.findLoweredMode,
 		BootID: a.readBootID(), Shutdown: a.shutdown, TestNotifications: a.notifier.TestAllHosts,
 		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor, Accepted: a.accepted, Findings: a.findings, ListStorage: a.describeStorage,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.historyQueries,

@@ -16,10 +16,10 @@ import (
 	"headroom/agent/internal/recording"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/names"
-	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/internal/agentless"
+	"headroom/internal/blocker"
 	"headroom/internal/verdict"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -155,7 +155,7 @@ func (s *assessment) listFindings(ctx context.Context) agentless.Findings {
 			} else {
 				out.VMs++
 			}
-			if why := s.whyImmobile(ctx, &v.Host, dom); why != "" {
+			if why := s.explainImmobile(ctx, &v.Host, planner.VMID(dom.ID)); why != "" {
 				out.Immobile = append(out.Immobile, agentless.ImmobileGuest{Name: dom.Name, Host: a.opts.Name, IsContainer: dom.IsContainer(), Reason: why})
 			}
 		}
@@ -163,14 +163,15 @@ func (s *assessment) listFindings(ctx context.Context) agentless.Findings {
 	return out
 }
 
-// whyImmobile says why a guest cannot migrate whatever the free capacity; empty: it can, or a missing host may take it.
-func (s *assessment) whyImmobile(ctx context.Context, source *planner.Host, dom *platform.Domain) (why string) {
-	vm := view.FindVM(source, planner.VMID(dom.ID))
+// explainImmobile says why a guest cannot migrate whatever the free capacity; empty: it can, or a missing host may take it.
+// The assessment's own token need not be allowed to migrate, and containers are counted apart.
+func (s *assessment) explainImmobile(ctx context.Context, source *planner.Host, id planner.VMID) (why string) {
+	vm := view.FindVM(source, id)
+	blockers := vm.FindBlockers(blocker.Drain).KeepLasting().Without(blocker.AdviseOnly, blocker.Container)
+
 	switch {
-	case !dom.Migratable:
-		return dom.MigrationBlocker
-	case vm.LocalDisks != "" && !vm.MovesDisks:
-		return vm.LocalDisks
+	case len(blockers) > 0:
+		return blockers.FormatFirst()
 	case vm.Policy.Pin == planner.PinHere:
 		return "it is pinned to its host"
 	case len(s.agents) < len(s.recorded.Hosts):

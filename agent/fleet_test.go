@@ -127,7 +127,7 @@ func (f *fleet) startAgent(i int, mode string) {
 		Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
 	}
 	if f.manager != nil {
-		o.setManager(&fakeManagerNode{Driver: m.driver, m: f.manager, name: m.name})
+		o.setManager(&fakeManagerNode{Driver: m.driver, m: f.manager, name: m.name, faults: m.faults})
 	}
 	a, err := New(o)
 	if err != nil {
@@ -202,6 +202,8 @@ type faults struct {
 
 	inventories atomic.Int32 // so far: each asks for the host's status once
 	isSlow      atomic.Bool  // comparisons of hardware do not end in time
+	// storage is nil unless the VMs' disks are on shared storage.
+	storage atomic.Pointer[sharedDisks]
 }
 
 func (f *faults) set(host, sampler error) {

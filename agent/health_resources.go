@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -167,7 +168,7 @@ func foreseeMemory(list []planner.VM) (sum planner.MiB, largest *planner.VM) {
 		}
 		demand := min(vm.Memory, planner.MiB(expected))
 		sum += demand
-		if demand > most && vm.Policy.Pin == "" && len(vm.MigrationRefusals()) == 0 {
+		if demand > most && vm.Policy.Pin == "" && len(vm.FindBlockers(blocker.Optional)) == 0 {
 			largest, most = vm, demand
 		}
 	}

@@ -55,8 +55,9 @@ type fakeManager struct {
 type fakeManagerNode struct {
 	managed.Manager
 	*simulated.Driver
-	m    *fakeManager
-	name string
+	m      *fakeManager
+	name   string
+	faults *faults
 }
 
 func (m *fakeManager) change(do func()) {
@@ -91,7 +92,10 @@ func (n *fakeManagerNode) Compare(*planner.Need) []string                       
 func (n *fakeManagerNode) CheckMigration(context.Context, string, string) error { return nil }
 func (n *fakeManagerNode) Connected() (bool, error)                             { return true, nil }
 
-func (n *fakeManagerNode) Counters() managed.Counters { return managed.Counters{Gaps: map[string]counters.Gap{}} }
+func (n *fakeManagerNode) Counters() managed.Counters {
+	disks, _ := faultyDriver{n.Driver, n.faults}.DiskStats(context.Background())
+	return managed.Counters{Disks: disks, Gaps: map[string]counters.Gap{}}
+}
 
 func (n *fakeManagerNode) ListTasks(context.Context) ([]driver.Task, error) { return nil, nil }
 

@@ -59,7 +59,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	case !ok:
 		return fmt.Errorf("%s is not on this host any more, or has been started or stopped", vm.Name)
 	}
-	if err := a.checkUnchanged(&vm, &dom); err != nil {
+	if err := a.recheckGuest(&vm, &dom, d.Cause, operator); err != nil {
 		a.requestInventory()
 		if vm.Method == planner.MethodOffline {
 			a.drainer.RelistOfflineGuests()
@@ -156,23 +156,26 @@ func (a *Agent) newOfflineService() *offline.Service {
 	}
 }
 
-// checkUnchanged returns an error if the VM may not move any more, or needs something else of
-// a destination than the hosts were asked about. Somebody may have attached a disk a moment ago.
-func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
-	now := a.newPlannerVM(&vms.VM{Domain: *dom})
+// recheckGuest returns an error if a guest that has just been read again must not migrate as it was decided.
+func (a *Agent) recheckGuest(asked *planner.VM, dom *platform.Domain, cause planner.Cause, operator string) error {
+	if operator != "" {
+		cause = planner.CauseManual
+	}
+
+	current := a.describeCurrent(dom)
+	if err := checkStart(asked, &current, cause); err != nil {
+		return err
+	}
+	return checkSameNeeds(asked, current)
+}
+
+// checkSameNeeds returns an error if the VM needs something else of a destination than the hosts were asked about.
+// Somebody may have attached a disk a moment ago.
+func checkSameNeeds(asked *planner.VM, now planner.VM) error {
 	if asked.IsContainer() {
 		now.Memory = asked.Memory // it is measured, not configured
-		now.SetRestartConsent(!asked.LacksRestartConsent)
 	}
-	if now.Unmovable != "" {
-		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.Unmovable)
-	}
-	if now.LocalDisks != "" && !asked.MovesDisks {
-		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.LocalDisks)
-	}
-	if dom.Job != "" && dom.Job != platform.JobMonitorCommand && a.isManaged { // libvirt refuses by itself
-		return fmt.Errorf("%s %w: %s", asked.Name, returns.ErrBusy, dom.Job)
-	}
+
 	needs := func(vm *planner.VM) []any {
 		return []any{vm.Memory, vm.HugePageKiB, vm.CPUModel, vm.MachineType, vm.Hardware,
 			withoutGrowth(vm.Disks), vm.Pools, vm.Networks, vm.Placement, vm.Policy, vm.Backup}

@@ -1,10 +1,12 @@
 package agent
 
 import (
+	"errors"
 	"testing"
 
 	"headroom/agent/platform"
 	"headroom/agent/vms"
+	"headroom/planner"
 )
 
 // TestHostsWereAskedAboutThisVM changes a VM after other hosts were asked whether they could
@@ -14,7 +16,11 @@ func TestHostsWereAskedAboutThisVM(t *testing.T) {
 	dom := platform.Domain{ID: "v", Name: "web", State: platform.Running, Migratable: true, MaxMemoryMiB: 512,
 		Disks: []platform.Disk{{Target: "vda", Source: "/srv/a", Identity: "nfs:1"}}, Networks: []string{"bridge:br0"}}
 	asked := a.newPlannerVM(&vms.VM{Domain: dom})
-	if err := a.checkUnchanged(&asked, &dom); err != nil {
+	recheck := func(dom *platform.Domain) error {
+		current := a.newPlannerVM(&vms.VM{Domain: *dom})
+		return errors.Join(checkStart(&asked, &current, planner.CauseDrain), checkSameNeeds(&asked, current))
+	}
+	if err := recheck(&dom); err != nil {
 		t.Errorf("the same VM: %v", err)
 	}
 	for what, change := range map[string]func(*platform.Domain){
@@ -23,11 +29,12 @@ func TestHostsWereAskedAboutThisVM(t *testing.T) {
 		},
 		"another network": func(d *platform.Domain) { d.Networks = []string{"bridge:br1"} },
 		"a rule":          func(d *platform.Domain) { d.Metadata.Pin = "here" },
+		"a job":           func(d *platform.Domain) { d.Job = "backup" },
 		"a snapshot":      func(d *platform.Domain) { d.Migratable, d.MigrationBlocker = false, "snapshot" },
 	} {
 		now := dom
 		change(&now)
-		if err := a.checkUnchanged(&asked, &now); err == nil {
+		if err := recheck(&now); err == nil {
 			t.Errorf("%s: the VM may move", what)
 		}
 	}

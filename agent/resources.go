@@ -86,5 +86,4 @@ func shrinkToProcess(vm *planner.VM) {
 	}
 	vm.CPU = newConstantForecast("prelaunch", idleCores)
 	vm.Mem, vm.Far, vm.Observed = predict.Forecast{}, planner.FarForecasts{}, planner.Observations{}
-	vm.Busy = cmp.Or(vm.Busy, "a start in the paused state, as for the backup of a shut-off VM")
 }

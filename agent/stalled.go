@@ -3,6 +3,7 @@ package agent
 import (
 	"slices"
 
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -15,7 +16,7 @@ func releaseStalled(host *planner.Host, stalled []planner.VMID) {
 			continue
 		}
 		host.VMs = slices.Clone(host.VMs) // others may read both lists
-		host.VMs[i].Busy = "its aborted migration still waits for its storage or its destination"
+		host.VMs[i].AddBlocker(blocker.New(blocker.Stalled, "its aborted migration still waits for its storage or its destination"))
 		host.Outgoing = slices.DeleteFunc(slices.Clone(host.Outgoing), func(other planner.VMID) bool { return other == id })
 	}
 }

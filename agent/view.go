@@ -8,13 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/internal/driver"
-	"headroom/agent/internal/resource"
 	"headroom/agent/internal/rules"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 	"headroom/planner/room"
@@ -96,22 +95,6 @@ func (a *Agent) addMigrationsAndCommands(host planner.Host, now migration.Snapsh
 	a.zones.AddToHost(&host)
 	a.drainer.AddToHost(&host)
 	return host
-}
-
-// markUnconfirmed returns the VMs with a note of those that cannot move yet, because another
-// host has to confirm the end of their last migration.
-func markUnconfirmed(list []planner.VM, by map[planner.VMID]planner.HostID, hostName func(planner.HostID) string) []planner.VM {
-	if len(by) == 0 {
-		return list
-	}
-	list = slices.Clone(list) // others may read it
-	for i := range list {
-		if to, ok := by[list[i].ID]; ok && list[i].Busy == "" {
-			list[i].Busy = fmt.Sprintf("%s has to confirm that it dropped the copy of a failed migration; "+
-				"if it is gone permanently, use `headroom orphans`", hostName(to))
-		}
-	}
-	return list
 }
 
 // buildHost returns this host as the planner needs it, without what addPresentState adds.
@@ -220,32 +203,19 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 			Attempt: planner.Attempt(meta.Attempt), LastMoved: meta.MovedAt,
 			LastFrom: planner.HostID(meta.PreviousHost), Migrations: meta.RecentMigrations,
 		},
-		Busy: dom.Job, CopyLimit: planner.BytesPerSecond(dom.CopyLimit), CPUModel: dom.CPUModel, MachineType: dom.MachineType,
+		CopyLimit: planner.BytesPerSecond(dom.CopyLimit), CPUModel: dom.CPUModel, MachineType: dom.MachineType,
 		HugePageKiB: dom.HugePageKiB, Networks: dom.Networks, Placement: plannerPlacement(dom),
 	}
-	if p.Busy == "" && meta.HasArrivedAt(string(a.opts.ID)) {
-		// The price of its next move follows from the time in the metadata, which the migration
-		// writes last.
-		p.Busy = view.RecordingArrival
-	}
-	if p.Busy == "" && v.Usage.Outage != resource.NoOutage { // QEMU would pause the guest, and then wait for its requests
-		p.Busy = "an outage of its shared storage"
-	}
-	a.addRestraints(&p, dom)
+	p.SetBlockers(a.listBlockers(v))
+	p.MovesDisks = meta.MovesDisks && p.Blockers.Has(blocker.LocalDisks)
+	a.restrictMode(&p)
 	if len(dom.Taps) > 0 || len(v.Usage.Shared) > 0 { // otherwise no traffic can be measured
 		p.Network, p.Far.Network = v.Forecast(vms.Network), v.FarForecast(vms.Network)
 	}
 	if _, only := dom.HasNetworkDisks(); only { // it takes nothing of the host's disks
 		p.Disk, p.Far.Disk = predict.Forecast{}, predict.Forecast{}
 	}
-	guard, _ := a.driver.Guard(dom)
-	p.Guarded = guard != driver.NoGuard
-	if !dom.Migratable {
-		p.Unmovable = dom.MigrationBlocker
-	}
 	p.Alias, p.Backup = dom.Alias, (*planner.BackupCoverage)(dom.Backup)
-	p.CanFailOver, p.FailoverBlocker = dom.CanFailOver, dom.FailoverBlocker
-	a.addLocalDisks(&p, dom)
 	if dom.IsContainer() {
 		p.Method = planner.MethodRestart
 		p.SetRestartConsent(false)
@@ -266,15 +236,14 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	return p
 }
 
-// addRestraints keeps the planner from moving a VM against its platform.
-func (a *Agent) addRestraints(vm *planner.VM, dom *platform.Domain) {
+// restrictMode keeps the planner from moving a VM against its platform.
+func (a *Agent) restrictMode(vm *planner.VM) {
 	if a.hostInfo().AdviseOnly != "" {
 		vm.Policy.Mode = ""
 	}
-	if dom.AdviseOnly != "" {
+	if vm.Blockers.Has(blocker.AdviseOnly) {
 		vm.Policy.Mode = planner.ModeAdvise
 	}
-	vm.Held, vm.AdviseOnly = dom.Held, dom.AdviseOnly
 }
 
 // observedOf returns what was measured of a VM's demand for a resource.
@@ -285,18 +254,6 @@ func observedOf(v *vms.VM, r vms.Resource) planner.Observed {
 		out.BurstVariance = w.BurstVariances[r]
 	}
 	return out
-}
-
-// addLocalDisks says whether a VM may take the disks along that only this host has.
-func (a *Agent) addLocalDisks(vm *planner.VM, dom *platform.Domain) {
-	vm.LocalDisks = dom.LocalDisks
-	if dom.LocalDisks == "" {
-		return
-	}
-	if why := a.driver.Traits().WhyDisksStay; why != "" {
-		vm.Unmovable = cmp.Or(vm.Unmovable, dom.LocalDisks+". "+why)
-	}
-	vm.MovesDisks = dom.Metadata.MovesDisks
 }
 
 func plannerPlacement(dom *platform.Domain) planner.Placement {

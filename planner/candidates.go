@@ -214,10 +214,7 @@ func (r *Round) ruleRefusals(c *candidate) (out []Refusal) {
 }
 
 func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
-	out := c.listMigrationRefusals(vm)
-	if vm.AdviseOnly != "" && !c.cause().Restrictions().Mode { // else its mode turns the migration into advice
-		out = append(out, refuse(RefuseUnmovable, "cannot be migrated: %s", vm.AdviseOnly))
-	}
+	out := c.refuseBlockers(vm, c.cause().ForBlockers())
 	if pin := vm.Policy.Pin; pin == PinHere || pin != "" && namesHost(pin, r.h.ID, r.h.Name) {
 		out = append(out, refuse(RefusePinned, "is pinned to this host"))
 	}
@@ -238,28 +235,12 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	if r.h.Draining && !r.mayMove(c) { // a plan cannot wait for the operator's answer
 		out = append(out, refuse(RefuseMode, "has the mode %s, so only an operator moves it", r.modeOf(c)))
 	}
-	if !c.cause().Restrictions().Cooldown {
-		return out
-	}
-	if vm.Held != "" {
-		out = append(out, refuse(RefuseBusy, "waits until this ends: %s", vm.Held))
-	}
-	if r.wishes.cooldown > 0 {
+	if c.cause().Restrictions().Cooldown && r.wishes.cooldown > 0 {
 		if left := CooldownLeft(vm.History, r.now, *r.p); left > 0 {
 			out = append(out, refuse(RefuseCooldown, "is in cool-down for another %s after %s in 24 h",
 				roundDuration(left), plural.Count(len(vm.History.recentMigrations(r.now)), "migration")))
 		}
 	}
-	return out
-}
-
-// MigrationRefusals lists the reasons why a VM cannot be migrated at all now.
-func (vm *VM) MigrationRefusals() []Refusal {
-	var out refusalList
-	out.addIf(vm.Unmovable != "", RefuseUnmovable, "cannot be migrated: %s", vm.Unmovable)
-	out.addIf(vm.lacksDiskConsent(), RefuseUnmovable, "cannot be migrated: %s", vm.LocalDisks)
-	out.addIf(!vm.Guarded, RefuseNoGuard, "has no guard that keeps it from running on two hosts")
-	out.addIf(vm.Busy != "", RefuseBusy, "waits until this ends: %s", vm.Busy)
 	return out
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/internal/rulekind"
 )
 
@@ -294,7 +295,7 @@ func (h *Host) countCompanions(need *Need) (n int) {
 	for i := 0; len(required) > 0 && i < len(h.VMs); i++ {
 		vm := &h.VMs[i]
 		comes := listContainsVM(vm.listNamed(rulekind.Require), need.ruleNames()) && vm.ID > need.VM && !need.Drain &&
-			vm.Policy.Pin == "" && vm.Held == "" && len(vm.MigrationRefusals()) == 0
+			vm.Policy.Pin == "" && len(vm.FindBlockers(blocker.Optional)) == 0
 		n += boolToInt(listContainsVM(required, vm.ruleNames()) && !comes && !slices.Contains(h.Outgoing, vm.ID))
 	}
 	return n

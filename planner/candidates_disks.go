@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/planner/internal/risk"
 )
 
@@ -22,7 +23,9 @@ func (a *DiskAdvice) String() string {
 		a.Name, float64(a.Bytes)/(1024*mib), roundDuration(a.CopyTime))
 }
 
-func (vm *VM) lacksDiskConsent() bool { return vm.LocalDisks != "" && !vm.MovesDisks }
+func (vm *VM) lacksDiskConsent() bool {
+	return vm.FindBlockers(blocker.Optional).Has(blocker.LocalDisks)
+}
 
 // assignDiskCopy lets a candidate take its local disks along if only that can solve a problem of the disks themselves.
 // The migration is then advised in every mode, and the operator's approval is the consent.
@@ -33,14 +36,10 @@ func (c *candidate) assignDiskCopy() {
 	}
 }
 
-// listMigrationRefusals is VM.MigrationRefusals for a VM of the candidate.
-func (c *candidate) listMigrationRefusals(vm *VM) []Refusal {
-	if !c.needsConsent {
-		return vm.MigrationRefusals()
-	}
-	consented := *vm
-	consented.MovesDisks = true
-	return consented.MigrationRefusals()
+// refuseBlockers asks the gate about a VM of the candidate.
+func (c *candidate) refuseBlockers(vm *VM, cause blocker.Cause) []Refusal {
+	request := blocker.Request{Cause: cause, WithDisks: vm.MovesDisks || c.needsConsent}
+	return RefuseBlockers(vm.ListBlockers().Filter(request))
 }
 
 // recordDiskCopy notes whether the migration of a decision needs the consent to copy local disks, and why.

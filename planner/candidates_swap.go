@@ -3,6 +3,8 @@ package planner
 import (
 	"slices"
 	"time"
+
+	"headroom/internal/blocker"
 )
 
 // In a swap, an overloaded host first takes a VM from a peer, which then has capacity for one of its own. The
@@ -108,7 +110,7 @@ func (h *Host) swapRefusals(need *Need) []Refusal {
 		return []Refusal{refuse(RefuseGain, "no longer asks for this swap")}
 	case terms.swap != nil && terms.swap.Second != need.MakesRoomFor:
 		return []Refusal{refuse(RefuseBusy, "has to complete another swap")}
-	case len(h.VMs[second].MigrationRefusals()) > 0:
+	case len(h.VMs[second].FindBlockers(blocker.Optional)) > 0:
 		return []Refusal{refuse(RefuseBusy, "cannot send %s in return now", h.VMs[second].displayName())}
 	}
 	return nil

@@ -215,7 +215,7 @@ func FindLookahead(h Host, p Policy) time.Duration {
 	link := h.Learned.Link("", p)
 	var times []time.Duration
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; vm.Unmovable == "" && !vm.lacksDiskConsent() {
+		if vm := &h.VMs[i]; !vm.isImmobile() {
 			plan := planCopy(vm, link, &h.Learned, &p)
 			if h.CanPace && h.limits()[risk.Disk] > 0 {
 				plan.paceDisks(vm, h.Channels.findCopySpeed(vm, h.DiskCopySpeed))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/planner/internal/risk"
 )
 
@@ -302,7 +303,8 @@ func (c *candidate) joinsCompanion(o *Offer) bool { return c.apart != "" && o.Co
 func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 	var own refusalList
 	for _, vm := range c.vms {
-		own = slices.Concat(own, c.listMigrationRefusals(vm), hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, dst.location()))
+		blocked := c.refuseBlockers(vm, blocker.Follow) // those of every cause; vmRefusals adds those of its own
+		own = slices.Concat(own, blocked, hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, dst.location()))
 		own = append(own, s.h.backupRefusals(vm, dst.location())...)
 	}
 	if missing := s.h.missingData(); len(missing) > 0 && !s.h.Draining {

@@ -1,5 +1,7 @@
 package planner
 
+import "headroom/internal/blocker"
+
 // leastContainerCores is the assumed demand of a container that is not measured. Its number of CPUs says nothing,
 // because it is often that of the host.
 const leastContainerCores = 0.02
@@ -11,12 +13,10 @@ func (vm *VM) IsContainer() bool { return vm.Method == MethodRestart }
 // the container is Unmovable, so that an older agent which plans for this host leaves it alone too.
 func (vm *VM) SetRestartConsent(isGiven bool) {
 	switch {
-	case isGiven && vm.LacksRestartConsent:
-		vm.Unmovable = ""
-		vm.CanFailOver, vm.LacksRestartConsent = false, false
-	case !isGiven && vm.IsContainer() && vm.Unmovable == "":
-		vm.Unmovable = "it is a container, which needs a restart: use --restart-containers"
-		vm.CanFailOver, vm.LacksRestartConsent = true, true
+	case isGiven && vm.ListBlockers().Has(blocker.Container):
+		vm.SetBlockers(vm.ListBlockers().Without(blocker.Container))
+	case !isGiven && vm.IsContainer() && !vm.ListBlockers().Has(blocker.Container):
+		vm.AddBlocker(blocker.New(blocker.Container, "it is a container, which needs a restart").WithRemedy("use --restart-containers"))
 	}
 }
 

@@ -3,6 +3,7 @@ package planner
 import (
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/predict"
 )
 
@@ -183,6 +184,9 @@ type VM struct {
 	// ZoneRival names a VM on another host of this zone because of which this one has to leave the
 	// zone; empty: there is none.
 	ZoneRival string `json:"zone_rival,omitempty"`
+	// Blockers keep the VM on its host. Use FindBlockers and AddBlocker. Only the fields that are derived from them are sent
+	// to other hosts: Busy, Held, AdviseOnly, Unmovable, CanFailOver, FailoverBlocker, LocalDisks, Guarded and LacksRestartConsent.
+	Blockers blocker.List `json:"-"`
 	// Busy is why the VM cannot be migrated now, such as "backup job"; empty: it can.
 	Busy string `json:"busy,omitempty"`
 	// IsRequested is true while an operator waits for the VM to migrate. A dirty rate that is only assumed then

@@ -71,7 +71,7 @@ func (h *Host) useAtPeak() HostUse {
 func (h *Host) largestVM(leaving []*VM) (most MiB) {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		isBound := vm.Unmovable != "" || vm.lacksDiskConsent() || vm.Policy.Pin != ""
+		isBound := vm.isImmobile() || vm.Policy.Pin != ""
 		if vm.Memory > most && vm.HugePageKiB == 0 && !isBound && !slices.Contains(leaving, vm) && !slices.Contains(h.Outgoing, vm.ID) {
 			most = vm.Memory
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/internal/plural"
 	"headroom/planner/internal/lists"
 )
@@ -174,7 +175,7 @@ func (r *Round) hashSituation() uint64 {
 	}
 	for i := range r.h.VMs {
 		vm := &r.h.VMs[i]
-		canLeave := vm.Assumed == "" && vm.Busy == "" && vm.Held == "" && vm.Unmovable == ""
+		canLeave := vm.Assumed == "" && len(vm.FindBlockers(blocker.Optional).Without(blocker.LocalDisks)) == 0
 		h.Write([]byte(string(vm.ID) + string(vm.Policy.Mode) + vm.Policy.Pin))
 		h.Write([]byte{byte(boolToInt(canLeave)), byte(boolToInt(vm.lacksDiskConsent())), byte(boolToInt(vm.Far.CPU.Ready)), byte(boolToInt(vm.HasDirtyRate))})
 	}

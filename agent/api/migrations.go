@@ -109,15 +109,30 @@ type MigrateReply struct {
 type Destinations struct {
 	VM        string        `json:"vm"` // UUID
 	Name      string        `json:"name"`
-	Obstacles []Obstacle    `json:"obstacles"` // What keeps the VM on its host
+	Obstacles []Obstacle    `json:"obstacles"` // What keeps an operator from migrating the VM
 	Hosts     []Destination `json:"hosts"`
 	Method    string        `json:"method,omitempty"` // offline or restart; absent for a live migration
+	// Blockers has all that keeps the VM on its host, for whichever cause.
+	Blockers []Blocker `json:"blockers,omitempty"`
 	// Held says why only an operator or a drain migrates the VM for now.
 	Held string `json:"held,omitempty"`
 	// NoReturn names the findings for which this host would not take the VM back, each with the command that accepts it.
 	NoReturn string `json:"no_return,omitempty"`
 	// LastFailure is the VM's latest migration, if that has failed. Its cause may be one that no check can see.
 	LastFailure *Migration `json:"last_failure,omitempty"`
+}
+
+// Blocker is one reason why a guest stays on its host.
+type Blocker struct {
+	Code   string `json:"code"` // Such as job, local_disks or storage_outage
+	Text   string `json:"text"`
+	Remedy string `json:"remedy,omitempty"` // What to do about it
+	// Stops lists the migrations that it prevents: manual, drain, return, follow (of an affinity group) and optional (all others).
+	Stops []string `json:"stops"`
+	// PreventsFailover is true if the guest could not be restarted on another host.
+	PreventsFailover bool `json:"prevents_failover,omitempty"`
+	// IsPassing is true if it ends by itself. Text then names what has to end.
+	IsPassing bool `json:"is_passing,omitempty"`
 }
 
 // Destination is a host that was asked whether it could take a VM.

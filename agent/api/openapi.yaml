@@ -2040,6 +2040,33 @@ components:
       - with_core_seconds
       - saved_core_seconds
       type: object
+    Blocker:
+      description: Blocker is one reason why a guest stays on its host.
+      properties:
+        code:
+          description: Such as job, local_disks or storage_outage
+          type: string
+        text:
+          type: string
+        remedy:
+          description: What to do about it
+          type: string
+        stops:
+          description: 'stops lists the migrations that it prevents: manual, drain, return, follow (of an affinity group) and optional (all others).'
+          items:
+            type: string
+          type: array
+        prevents_failover:
+          description: prevents_failover is true if the guest could not be restarted on another host.
+          type: boolean
+        is_passing:
+          description: is_passing is true if it ends by itself. text then names what has to end.
+          type: boolean
+      required:
+      - code
+      - text
+      - stops
+      type: object
     Capacity:
       description: Capacity says whether the cluster's VMs fit for a week without one of its hosts or zones.
       properties:
@@ -2693,7 +2720,7 @@ components:
         name:
           type: string
         obstacles:
-          description: What keeps the VM on its host
+          description: What keeps an operator from migrating the VM
           items:
             $ref: '#/components/schemas/Obstacle'
           type: array
@@ -2704,6 +2731,11 @@ components:
         method:
           description: offline or restart; absent for a live migration
           type: string
+        blockers:
+          description: blockers has all that keeps the VM on its host, for whichever cause.
+          items:
+            $ref: '#/components/schemas/Blocker'
+          type: array
         held:
           description: held says why only an operator or a drain migrates the VM for now.
           type: string
@@ -7095,8 +7127,13 @@ components:
         finding:
           description: finding is the first of its findings that its own host has not accepted, with the command that does.
           type: string
+        blockers:
+          description: blockers has all that keeps the VM on its host, for whichever cause.
+          items:
+            $ref: '#/components/schemas/Blocker'
+          type: array
         blocker:
-          description: 'blocker is why the VM cannot migrate; empty: it can. busy repeats it.'
+          description: blocker is a lasting reason why the VM cannot migrate. busy repeats it, after job.
           type: string
         last_moved:
           format: date-time

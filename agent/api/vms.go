@@ -96,7 +96,9 @@ type VM struct {
 	Busy string `json:"busy,omitempty"`
 	// Finding is the first of its findings that its own host has not accepted, with the command that does.
 	Finding string `json:"finding,omitempty"`
-	// Blocker is why the VM cannot migrate; empty: it can. Busy repeats it.
+	// Blockers has all that keeps the VM on its host, for whichever cause.
+	Blockers []Blocker `json:"blockers,omitempty"`
+	// Blocker is a lasting reason why the VM cannot migrate. Busy repeats it, after Job.
 	Blocker   string     `json:"blocker,omitempty"`
 	LastMoved *time.Time `json:"last_moved"`
 	LastFrom  string     `json:"last_from,omitempty"`

@@ -18,6 +18,7 @@ import (
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // poolCache remembers the identity of volumes for infoMaxAge.
@@ -62,7 +63,7 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain, all *definitio
 // blockForDisk blocks the migration of a VM. Storage that hangs does not tie it to this host.
 func blockForDisk(dom *Domain, why string, cause error) {
 	if errors.Is(cause, errStorageHangs) {
-		dom.BlockMigration(why)
+		dom.AddBlocker(blocker.New(blocker.Hung, why))
 	} else {
 		dom.Block(why)
 	}
@@ -92,14 +93,16 @@ func (d *Libvirt) identifyLayer(ctx context.Context, dom *Domain, all *definitio
 		return fmt.Errorf("%w, and it cannot be copied: %w", storage.ErrNotShared, err)
 	}
 	if dom.LocalDisks == "" && (l.isPrivate || l.File.Length > platform.SmallFileBytes) {
-		dom.LocalDisks = fmt.Sprintf("disk %s (%s): %v; move the VM with its disks (--with-disks)", l.Target, l.Source, storage.ErrNotShared)
+		text := fmt.Sprintf("disk %s (%s): %v", l.Target, l.Source, storage.ErrNotShared)
+		remedy := "move the VM with its disks (--with-disks)"
 		if l.isMedium() {
-			dom.LocalDisks += ", or eject the CD (`" + formatEject(dom, all.saved, l) + "`)"
+			remedy += ", or eject the CD (`" + formatEject(dom, all.saved, l) + "`)"
 		} else if l.neededBy != nil && l.neededBy.isPending {
-			dom.LocalDisks += ". Only its saved definition has it: " + l.neededBy.remedy
+			remedy += ". Only its saved definition has it: " + l.neededBy.remedy
 		} else if !l.File.IsDevice {
-			dom.LocalDisks += ", or, " + suggestSharing
+			remedy += ", or, " + suggestSharing
 		}
+		dom.AddBlocker(blocker.New(blocker.LocalDisks, text).WithRemedy(remedy))
 	}
 	return nil
 }

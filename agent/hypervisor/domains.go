@@ -14,6 +14,7 @@ import (
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // maxDomains bounds the domains that are listed.
@@ -97,6 +98,15 @@ func (d *Libvirt) describeAll(ctx context.Context, all []domainRef) []*Domain {
 	return found
 }
 
+// markUnreadable blocks a domain that libvirt cannot describe now. It fails over if it was last known to.
+func markUnreadable(dom *Domain, cause error) {
+	unreadable := blocker.New(blocker.Unreadable, "libvirt cannot describe it: "+cause.Error())
+	if !dom.Migratable && !dom.CanFailOver {
+		unreadable.Stops |= blocker.Failover
+	}
+	dom.ReplaceBlockers(unreadable)
+}
+
 // describeListed returns the description of a domain, or nil if it no longer exists.
 func (d *Libvirt) describeListed(ctx context.Context, x domainRef) *Domain {
 	dom, ok, err := d.describeDomain(ctx, d.listPool, x.id, inspectRunning, reachMaxAge)
@@ -104,8 +114,7 @@ func (d *Libvirt) describeListed(ctx context.Context, x domainRef) *Domain {
 	case err != nil:
 		d.changed.NoteChange(x.id)
 		dom = d.seen.recall(x, &d.pids)
-		dom.CanFailOver = dom.CanFailOver || dom.Migratable
-		dom.Migratable, dom.MigrationBlocker = false, "libvirt cannot describe it: "+err.Error()
+		markUnreadable(&dom, err)
 	case !ok:
 		return nil
 	default:
@@ -302,7 +311,7 @@ func readControl(dom *Domain, x *libvirt.Domain) (ok bool, err error) {
 	case err != nil:
 		return false, err
 	case control.State == libvirt.DOMAIN_CONTROL_ERROR:
-		dom.BlockMigration("QEMU's monitor does not answer")
+		dom.AddBlocker(blocker.New(blocker.Hung, "QEMU's monitor does not answer"))
 		return false, nil
 	case control.State != libvirt.DOMAIN_CONTROL_OK:
 		markUnanswered(dom, time.Duration(control.StateTime)*time.Millisecond)
@@ -323,9 +332,10 @@ func (d *Libvirt) checkMainLoop(dom *Domain) {
 // markUnanswered records that QEMU has taken no further command for some time.
 func markUnanswered(dom *Domain, length time.Duration) {
 	if length > maxMonitorTime {
-		dom.BlockMigration(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", length.Round(time.Second)))
+		text := fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", length.Round(time.Second))
+		dom.AddBlocker(blocker.New(blocker.Hung, text))
 	}
-	setJob(dom, JobMonitorCommand)
+	dom.AddBlocker(blocker.New(blocker.Monitor, JobMonitorCommand))
 }
 
 // readJob reads the domain's job.
@@ -337,16 +347,9 @@ func readJob(dom *Domain, x *libvirt.Domain) error {
 	dom.Incoming = p.Kind == JobMigrationIn ||
 		dom.State == Paused && (dom.Reason == ReasonMigration || dom.Reason == reasonStarting) && p.Kind != JobMigrationOut
 	if p.Active && p.Kind != JobMigrationOut {
-		setJob(dom, p.Kind)
+		dom.AddBlocker(blocker.New(blocker.Job, p.Kind))
 	}
 	return nil
-}
-
-// setJob records the domain's job, unless it has one.
-func setJob(dom *Domain, job string) {
-	if dom.Job == "" {
-		dom.Job = job
-	}
 }
 
 // CheckLogs returns an error if the logs of VMs in dir cannot be read.

@@ -8,9 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"headroom/agent/platform"
-
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // parseDomain parses the description of a domain. If headroom's metadata is malformed, the
@@ -55,7 +56,7 @@ func parseDomain(text string) (Domain, error) {
 			d.Block(err.Error())
 		}
 		if manager := managerOf(x.Metadata.XML); manager != "" {
-			d.Block(manager + " manages it: move it with " + manager)
+			d.AddBlocker(blocker.New(blocker.TiedToHost, manager+" manages it").WithRemedy("move it with " + manager))
 		}
 	}
 	readHardware(&d, &x)
@@ -170,7 +171,7 @@ func addDisk(d *Domain, x *libvirtxml.DomainDisk) {
 		out.Cache, out.Format = x.Driver.Cache, x.Driver.Type
 	}
 	if x.Mirror != nil {
-		setJob(d, "block copy of "+out.Target)
+		d.AddBlocker(blocker.New(blocker.Job, "block copy of "+out.Target))
 	}
 	readSource(&out, x.Source)
 	if out.Format == "" && out.Source != "" && out.Pool == "" { // of a volume, libvirt may probe it

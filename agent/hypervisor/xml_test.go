@@ -32,6 +32,7 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 			Disks: []Disk{{Target: "vda", Source: "/var/lib/libvirt/images/dpdk.qcow2", Cache: "writeback", Format: FormatQcow2,
 				Image: &Image{Format: FormatQcow2}}}}},
 		{"blockcopy", Domain{ID: "31111111-2222-4333-8444-555555555555", Name: "copying", VCPUs: 1, MemoryMiB: 1024, MaxMemoryMiB: 1024,
+			Blockers:   blocker.List{blocker.New(blocker.Job, "block copy of vdb")},
 			Migratable: true, Job: "block copy of vdb", Hardware: Hardware{Type: "kvm", Arch: "x86_64"},
 			Disks: []Disk{{Target: "vdb", Source: "copying.qcow2", Pool: "fast", Format: FormatQcow2},
 				{Target: "vdc", Source: "/dev/mapper/mpatha", Format: FormatRaw}}}},

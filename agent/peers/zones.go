@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/internal/blocker"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -151,7 +152,7 @@ func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]b
 	q.Groups = q.Groups[:min(len(q.Groups), maxHostProbes)]
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.ID != q.VM && planner.SharesZoneGroup(vm.Policy.AntiAffinity, q.Groups) {
-			return json.Marshal(zoneConflict{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.MigrationRefusals()) > 0,
+			return json.Marshal(zoneConflict{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.FindBlockers(blocker.Optional)) > 0,
 				IsGuest: vm.IsForcedGuest(h.ID)})
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"headroom/internal/blocker"
 )
 
 // State says whether a domain runs.
@@ -91,6 +93,9 @@ type Domain struct {
 	Backup *BackupCoverage
 	// Cgroup is the name of the VM's own cgroup, without those above it; "": it has libvirt's, or none.
 	Cgroup string
+	// Blockers keep the guest on its host. Use ListBlockers and AddBlocker. Held, AdviseOnly and the fields from Job to
+	// LocalDisks are derived from them.
+	Blockers blocker.List `json:"-"`
 	// Held is what the planner waits for before it moves the VM. A drain and an operator do not.
 	Held string
 	// AdviseOnly is why headroom may advise to move the VM, and cannot do it; "": it can.
@@ -142,20 +147,6 @@ func MatchesReference(reference, word string) bool {
 	return reference == word || strings.HasSuffix(reference, ":"+word)
 }
 
-// Block keeps the VM from being moved. The first reason stays.
-func (d *Domain) Block(why string) {
-	if d.Migratable || d.CanFailOver {
-		d.Migratable, d.MigrationBlocker, d.CanFailOver = false, why, false
-	}
-}
-
-// BlockMigration is Block for a VM that could still be restarted on another host. A reason of Block replaces it.
-func (d *Domain) BlockMigration(why string) {
-	if d.Migratable {
-		d.Migratable, d.MigrationBlocker, d.CanFailOver = false, why, true
-	}
-}
-
 // StaysPaused reports whether the domain is paused until somebody resumes it. A domain that a job of
 // libvirt has paused runs on when the job ends.
 func (d *Domain) StaysPaused() bool {
@@ -188,7 +179,7 @@ type MemoryStats struct {
 
 // JobMonitorCommand is the job of a domain while QEMU answers a command of libvirt. That
 // takes milliseconds, and libvirt lets a migration wait for it.
-const JobMonitorCommand = "monitor command"
+const JobMonitorCommand = blocker.MonitorText
 
 // ErrNoSuchDomain means that the domain is not on this host.
 var ErrNoSuchDomain = errors.New("no such domain")

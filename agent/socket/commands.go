@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/orders"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -219,7 +220,9 @@ func (s *Source) ApproveReturn(home string) error {
 
 // ApproveReturnAs is ApproveReturn with options.
 func (s *Source) ApproveReturnAs(home string, r api.ReturnApproval) error {
-	isBlocked := func(vm planner.VM) bool { return vm.Unmovable != "" && !vm.LacksRestartConsent }
+	isBlocked := func(vm planner.VM) bool {
+		return len(vm.FindBlockers(blocker.Return).KeepLasting().Without(blocker.Container, blocker.LocalDisks)) > 0
+	}
 	if s.opts.RequestInventory != nil && slices.ContainsFunc(s.opts.View().Host.VMs, isBlocked) {
 		s.awaitInventory(context.Background(), refreshTimeout) // a refusal is final, and the VM may have just been resumed
 	}

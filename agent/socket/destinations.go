@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/internal/blocker"
 	"headroom/internal/natural"
 	"headroom/internal/rulekind"
 	"headroom/planner"
@@ -17,13 +18,15 @@ import (
 // The hosts check the same as before a migration that an operator wants.
 func (s *Source) Destinations(ctx context.Context, name string) (api.Destinations, error) {
 	host := s.opts.View().Host.WithAssumedDemand()
-	vm, dom, err := s.findGuest(ctx, &host, name)
+	vm, err := s.findGuest(ctx, &host, name)
 	if err != nil && vm.ID == "" { // the last inventory serves while the hypervisor does not answer
 		return api.Destinations{}, err
 	}
-	vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
-	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
-	out.Method, out.Held = string(vm.Method), vm.Held
+	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Method: string(vm.Method), Hosts: []api.Destination{}}
+	out.Obstacles, out.Blockers = newBlockerObstacles(vm.FindBlockers(blocker.Manual)), describeBlockers(&vm)
+	if held, isHeld := vm.ListBlockers().Find(blocker.Held); isHeld {
+		out.Held = held.String()
+	}
 	out.NoReturn = s.explainNoReturn(&vm)
 	out.LastFailure = findLastFailure(s.opts.Migrations.Latest(), out.VM)
 	var alive []planner.HostID
@@ -86,5 +89,4 @@ var fixes = map[planner.RefusalKind]string{
 	planner.RefuseAntiAffinity: "change the VM's rules, or move the other VM",
 	planner.RefuseConcurrency:  "wait until the migration to that host has ended",
 	planner.RefuseBusy:         "wait until that has ended",
-	planner.RefuseNoGuard:      "set migration.guard to \"paused\", or say which host: an operator may move it",
 }

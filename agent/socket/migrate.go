@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/platform"
 	"headroom/agent/records"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -25,7 +25,7 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 		return api.MigrateReply{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	host := s.opts.View().Host.WithAssumedDemand()
-	vm, dom, err := s.findGuest(ctx, &host, name)
+	vm, err := s.findGuest(ctx, &host, name)
 	if err != nil {
 		return api.MigrateReply{}, err
 	}
@@ -42,8 +42,8 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	if vm.Method != planner.MethodLive {
 		return s.migrateOffline(ctx, vm, candidates, r)
 	}
-	if err := checkMovable(vm, dom); err != nil {
-		return api.MigrateReply{}, err
+	if err := vm.FindBlockers(blocker.Manual).ToError(vm.Name); err != nil {
+		return api.MigrateReply{}, fmt.Errorf("%w: %w", api.ErrConflict, err)
 	}
 	need := planner.NeedOf(vm, host)
 	need.Drain, need.Operator = true, true // the destination may fill up to its HIGH, and a pause does not count
@@ -65,10 +65,10 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 
 // findGuest is findListedGuest, but also finds a VM that has started or arrived since the last inventory. It then
 // updates host.
-func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
-	vm, dom, err := s.findListedGuest(ctx, host, name)
+func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, error) {
+	vm, err := s.findListedGuest(ctx, host, name)
 	if !errors.Is(err, api.ErrNotFound) || s.opts.RequestInventory == nil {
-		return vm, dom, err
+		return vm, err
 	}
 	s.awaitInventory(ctx, 2*time.Second)
 	*host = s.opts.View().Host.WithAssumedDemand()
@@ -93,15 +93,16 @@ func (s *Source) awaitInventory(ctx context.Context, timeout time.Duration) bool
 
 // findListedGuest returns a running guest with its current state, or else a shut-off one.
 // With an error it still returns the VM of the last inventory, if there is one.
-func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
+func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, error) {
 	vm, isListed := findPlannerVM(host, s.resolveVM(name))
 	if isListed {
 		dom, found, err := s.opts.Driver.Lookup(ctx, string(vm.ID))
 		if err != nil {
-			return vm, dom, fmt.Errorf("VM %s: %w: the hypervisor does not list it now: %w", vm.Name, api.ErrConflict, err)
+			vm.AddBlocker(blocker.New(blocker.Unreadable, "the hypervisor does not list it now: "+err.Error()))
+			return vm, fmt.Errorf("VM %s: %w: the hypervisor does not list it now: %w", vm.Name, api.ErrConflict, err)
 		}
 		if found && dom.State != platform.ShutOff {
-			return s.refreshDevices(vm, &dom), dom, nil
+			return s.refreshGuest(vm, &dom), nil
 		}
 	}
 	guests, err := s.opts.Offline.List(ctx, name)
@@ -113,28 +114,24 @@ func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name s
 	case len(guests) > 1:
 		err = fmt.Errorf("%w: %d guests match %q, such as %s and %s", api.ErrInvalid, len(guests), name, guests[0].Name, guests[1].Name)
 	case isListed:
+		vm.AddBlocker(blocker.New(blocker.Unreadable, "the hypervisor does not list it now"))
 		err = fmt.Errorf("VM %s: %w: the hypervisor does not list it now", vm.Name, api.ErrConflict)
 	default:
 		err = s.errNoVM(name)
 	}
-	return vm, platform.Domain{}, err
+	return vm, err
 }
 
-// refreshDevices updates a VM of the last inventory from its current definition. The operator may just have
+// refreshGuest updates a VM of the last inventory from its current definition. The operator may just have
 // removed an obstacle.
-func (s *Source) refreshDevices(vm planner.VM, dom *platform.Domain) planner.VM {
+func (s *Source) refreshGuest(vm planner.VM, dom *platform.Domain) planner.VM {
 	if s.opts.DescribeVM == nil {
+		vm.SetBlockers(vm.ListBlockers().Without(blocker.Container).Add(dom.ListBlockers()...))
 		return vm
 	}
+
 	current := s.opts.DescribeVM(dom)
-	vm.Unmovable = current.Unmovable
-	if vm.IsContainer() {
-		current.SetRestartConsent(true) // migrateOffline asks for it
-		vm.Unmovable = cmp.Or(current.Unmovable, dom.AdviseOnly)
-		vm.LacksRestartConsent = false
-		vm.Busy = dom.Job
-	}
-	vm.LocalDisks = current.LocalDisks
+	vm.SetBlockers(current.ListBlockers().Without(blocker.Container)) // migrateOffline asks for that consent
 	vm.MovesDisks = current.MovesDisks
 	vm.Disks = current.Disks
 	vm.Pools = current.Pools
@@ -220,21 +217,4 @@ func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
 		return nil, fmt.Errorf("host %q: %w among the live members; `headroom members` lists them", to, api.ErrNotFound)
 	}
 	return out, nil
-}
-
-// checkMovable returns an error if not even an operator can move the VM now. An arrival
-// that is not in the VM's metadata yet (vm.Busy) is no such reason: the planner needs
-// it for the cool-down, which operators may ignore.
-func checkMovable(vm planner.VM, dom platform.Domain) error {
-	if dom.Job == platform.JobMonitorCommand {
-		dom.Job = ""
-	}
-	why := cmp.Or(vm.Unmovable, dom.AdviseOnly)
-	if why == "" && !vm.MovesDisks {
-		why = vm.LocalDisks
-	}
-	if why == "" && dom.Job == "" {
-		return nil
-	}
-	return fmt.Errorf("VM %s: %w: %s", vm.Name, api.ErrConflict, strings.Trim(why+" "+dom.Job, " "))
 }

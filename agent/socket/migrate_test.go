@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/platform"
 	"headroom/agent/records"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -24,11 +25,11 @@ func TestRemovedObstacleCountsBeforeNextInventory(t *testing.T) {
 		View:       func() View { return View{} },
 		DescribeVM: func(*platform.Domain) planner.VM { return planner.VM{} },
 	}}
-	vm, dom, err := s.findGuest(t.Context(), &planner.Host{VMs: []planner.VM{listed}}, "web1")
+	vm, err := s.findGuest(t.Context(), &planner.Host{VMs: []planner.VM{listed}}, "web1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := checkMovable(vm, dom); err != nil {
+	if err := vm.FindBlockers(blocker.Manual).ToError(vm.Name); err != nil {
 		t.Error(err)
 	}
 	if len(vm.Disks) != 0 || vm.NowCPU != listed.NowCPU {

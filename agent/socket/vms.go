@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -12,6 +11,7 @@ import (
 	"headroom/agent/internal/analysis/importer"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/predict"
 )
@@ -27,11 +27,24 @@ func (s *Source) VMs() []api.VM {
 
 // Guests returns the VMs and the running containers of this host, sorted by name.
 func (s *Source) Guests() []api.VM {
-	list := s.opts.View().VMs
-	out := make([]api.VM, len(list))
-	for i := range list {
-		out[i] = s.newVM(&list[i])
-		out[i].Finding = s.findOpenFinding(&list[i].Domain)
+	now := s.opts.View()
+	planned := make(map[planner.VMID]*planner.VM, len(now.Host.VMs))
+	for i := range now.Host.VMs {
+		planned[now.Host.VMs[i].ID] = &now.Host.VMs[i]
+	}
+
+	out := make([]api.VM, len(now.VMs))
+	for i := range now.VMs {
+		dom := &now.VMs[i].Domain
+		out[i] = s.newVM(&now.VMs[i])
+		out[i].Finding = s.findOpenFinding(dom)
+
+		vm := planned[planner.VMID(dom.ID)]
+		if vm == nil { // it has just left
+			vm = &planner.VM{MovesDisks: dom.Metadata.MovesDisks}
+			vm.SetBlockers(dom.ListBlockers())
+		}
+		setBlockers(&out[i], vm)
 	}
 	return out
 }
@@ -147,7 +160,7 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 	if dom.IsContainer() {
 		out.IsContainer, out.PeakMemoryMiB = true, v.AllocatedMiB()
 	}
-	if dom.AdviseOnly != "" {
+	if dom.ListBlockers().Has(blocker.AdviseOnly) {
 		out.Mode = string(planner.ModeAdvise)
 	}
 	if out.Mode == "" {
@@ -165,14 +178,6 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 	}
 	if cpu.Ready && cpu.Peak.Known() {
 		out.PeakP50Cores, out.PeakP90Cores = api.KnownOrNil(cpu.Peak[0]), api.KnownOrNil(cpu.Peak[2])
-	}
-	blocker := dom.MigrationBlocker
-	if blocker == "" && !dom.Metadata.MovesDisks {
-		blocker = dom.LocalDisks
-	}
-	if blocker != "" {
-		out.Blocker = blocker
-		out.Busy = strings.TrimPrefix(out.Busy+"; cannot be moved: "+blocker, "; ")
 	}
 	setFeatures(&out, v)
 	setUsage(&out, &v.Usage)

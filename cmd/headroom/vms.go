@@ -157,8 +157,18 @@ var vmColumns = columns{
 	details: []string{"RESIDENT(MiB)", "NEEDED(MiB)", "WAIT(cores)", "P50(cores)", "P90(cores)", "METHOD", "MODE", "GUARD", "IOPS"},
 }
 
+// describeBusy also names what is no job, but makes every migration wait, such as an outage of the VM's storage.
+func describeBusy(v *api.VM) string {
+	for _, b := range v.Blockers {
+		if v.Busy == "" && b.IsPassing && slices.Contains(b.Stops, "manual") {
+			return "cannot be moved until this ends: " + b.Text
+		}
+	}
+	return v.Busy
+}
+
 func vmCells(v *api.VM) []string {
-	used, wait, note := display.Cores(v.UsedCores), display.Cores(v.WaitCores), v.Busy
+	used, wait, note := display.Cores(v.UsedCores), display.Cores(v.WaitCores), describeBusy(v)
 	if !v.Measured {
 		used, wait, note = display.Absent, display.Absent, v.Why
 	}

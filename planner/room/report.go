@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/internal/voting"
 	"headroom/planner"
 	"headroom/planner/internal/lists"
@@ -189,7 +190,7 @@ func (s *Sheet) closeIfExhausted(h *planner.Host) {
 }
 
 func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
-	out := VM{Need: OutlineVM(vm), Stays: whyNoFailover(vm), Assumed: vm.Assumed != "" || vm.Suspended,
+	out := VM{Need: OutlineVM(vm), Stays: vm.FindBlockers(blocker.Failover).FormatFirst(), Assumed: vm.Assumed != "" || vm.Suspended,
 		Days: len(d[risk.CPU].History) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm), Backup: vm.Backup}
 	out.Resident, out.HasAutoBalloon = vm.Resident, vm.HasAutoBalloon
 	empty := s.newLoad(risk.Demand{})
@@ -206,14 +207,6 @@ func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
 	}
 	out.Need.Profile = planner.NewProfile(now, d)
 	return out
-}
-
-// whyNoFailover says why a VM could not be restarted on another host; empty: it could.
-func whyNoFailover(vm *planner.VM) string {
-	if vm.Unmovable != "" && !vm.CanFailOver {
-		return vm.Unmovable
-	}
-	return cmp.Or(vm.LocalDisks, vm.FailoverBlocker)
 }
 
 // describeArrival describes a VM that has a lease. A drain of this host has to move it on.

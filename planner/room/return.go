@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/internal/rulekind"
 	"headroom/planner"
 )
@@ -31,8 +32,8 @@ func NeedToReturn(vm *planner.VM, h *planner.Host, now time.Time) planner.Need {
 // RefuseReturn lists the reasons against the return of a VM to the host that has made an offer. It
 // need not gain anything, but must not raise the risk of both hosts by more than the price of a move.
 func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p planner.Policy) []planner.Refusal {
-	if vm.Method != planner.MethodLive {
-		return append(vm.MigrationRefusals(), offer.Refusals...)
+	if blockers := vm.FindBlockers(blocker.Return); len(blockers) > 0 || vm.Method != planner.MethodLive {
+		return append(planner.RefuseBlockers(blockers), offer.Refusals...)
 	}
 	source, home := *h, *offer
 	source.Thresholds, home.Thresholds = planner.Thresholds{}, planner.Thresholds{} // they refuse nothing

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/internal/simplanner"
 	"headroom/planner"
 )
@@ -88,7 +89,7 @@ func (a *headroomPolicy) prepareRun(st *simulation) (err error) {
 		})
 		if g.LocalDisk > 0 {
 			a.vms[v].Disks = []planner.Disk{{Image: &planner.Image{Allocated: int64(g.LocalDisk * (1 << 20))}}}
-			a.vms[v].FailoverBlocker = "has a local disk"
+			a.vms[v].AddBlocker(blocker.New(blocker.NoFailover, "has a local disk"))
 		}
 		if e := a.o.Faults.WrongForecasts; e > 0 {
 			a.forecastErrors[v] = e * (2*a.rng.Float64() - 1)

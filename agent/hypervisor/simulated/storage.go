@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/internal/hostmodel"
 )
 
@@ -34,7 +35,7 @@ func AddLocalDisk(dom *hypervisor.Domain, bytes int64) {
 	target := "vd" + string(rune('a'+len(dom.Disks)))
 	image := &hypervisor.Image{Format: hypervisor.FormatRaw, Size: bytes, Allocated: bytes}
 	dom.Disks = append(dom.Disks, hypervisor.Disk{Target: target, Source: PoolDir + "/" + dom.Name + "-" + target + ".raw", Image: image})
-	dom.LocalDisks = "disk " + target + " is not on shared storage; move the VM with its disks (--with-disks)"
+	dom.ReplaceBlockers(blocker.New(blocker.LocalDisks, "disk "+target+" is not on shared storage; move the VM with its disks (--with-disks)"))
 }
 
 // SetPool gives a host a storage pool of a size in bytes. Only then do disks migrate from it and to it. Call it before

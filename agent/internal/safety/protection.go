@@ -1,12 +1,12 @@
 package safety
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // Protection is what a platform does for the data of one guest, outside the guest's configuration.
@@ -42,9 +42,9 @@ const (
 // Apply restricts the migrations of a guest to those that keep its protection. It follows the description of the
 // guest's disks, which depends on HasReplica.
 func (p *Protection) Apply(dom *platform.Domain) {
-	dom.Job = cmp.Or(dom.Job, p.DescribeWait())
+	dom.AddBlocker(blocker.New(blocker.Job, p.DescribeWait()))
 	if job := p.findJobDueWithin(optionalBackupMargin); job != "" {
-		dom.Held = cmp.Or(dom.Held, "the last minutes before its backup job "+job)
+		dom.AddBlocker(blocker.New(blocker.Held, "the last minutes before its backup job "+job))
 	}
 	dom.Backup = p.FindCoverage()
 	if p.IsReplicated {

@@ -1,12 +1,12 @@
 package safety
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // ReplicaState says what the last runs of a replication job have achieved.
@@ -90,19 +90,29 @@ func (p *Protection) applyReplicas(dom *platform.Domain) {
 		return
 	}
 	if len(p.Replicas) == 0 {
-		dom.FailoverBlocker = cmp.Or(dom.FailoverBlocker, "the state of its replicas is not known")
+		dom.AddBlocker(blocker.New(blocker.NoFailover, "the state of its replicas is not known"))
 		return
 	}
 	cause := p.Replicas[0].describe()
-	dom.Held = cmp.Or(dom.Held, "an outage of its replication")
-	if p.HasReplica() {
-		dom.FailoverBlocker = cmp.Or(dom.FailoverBlocker, cause)
-	} else if dom.LocalDisks != "" {
-		dom.LocalDisks = cause + ": repair or remove that job"
+	dom.AddBlocker(blocker.New(blocker.Held, "an outage of its replication"))
+
+	blockers := dom.ListBlockers()
+	switch {
+	case p.HasReplica():
+		dom.AddBlocker(blocker.New(blocker.NoFailover, cause))
+	case blockers.Has(blocker.LocalDisks):
+		remedy := "repair or remove that job"
 		if p.CheckReplicaOn(p.Replicas[0].Host) == nil {
-			dom.LocalDisks += ", or use --with-disks to let the migration run it"
+			remedy += ", or use --with-disks to let the migration run it"
 		}
-	} else if !dom.Migratable {
-		dom.MigrationBlocker += "; " + cause
+		dom.ReplaceBlockers(blocker.New(blocker.LocalDisks, cause).WithRemedy(remedy))
+	case !dom.Migratable && len(blockers) > 0: // a replica might lift the first blocker
+		blockers = slices.Clone(blockers)
+		if first := &blockers[0]; first.Remedy != "" {
+			first.Remedy += "; " + cause
+		} else {
+			first.Text += "; " + cause
+		}
+		dom.SetBlockers(blockers)
 	}
 }

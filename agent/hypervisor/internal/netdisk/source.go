@@ -1,7 +1,6 @@
 package netdisk
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 const (
@@ -56,7 +56,7 @@ func (c *Checker) ClaimDisks(ctx context.Context, dom *platform.Domain, disks []
 			images[disk] = id
 		}
 		if errors.Is(err, errPostponed) {
-			dom.Job = cmp.Or(dom.Job, err.Error())
+			dom.AddBlocker(blocker.New(blocker.Job, err.Error()))
 		} else if err != nil {
 			dom.BlockMigration(fmt.Sprintf("%v: %v", disk, err))
 		}

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/records"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -84,14 +85,20 @@ func (a *Advisor) whyNotStarted(h *planner.Host, group, approved []planner.VMID)
 		if approved != nil && !slices.Contains(approved, id) {
 			return vm.Name + " would have to migrate too, and is not part of the step"
 		}
-		if vm.AdviseOnly != "" {
-			return vm.Name + " cannot be migrated by headroom: " + vm.AdviseOnly
+		if forbidden := findForbidden(vm); forbidden != "" {
+			return vm.Name + " cannot be migrated by headroom: " + forbidden
 		}
 	}
 	if len(group) < len(approved) {
 		return "its affinity group has changed"
 	}
 	return a.opts.Cluster.WhyPaused() // since the review began
+}
+
+// findForbidden says why an operator cannot apply a step that the planner advises; empty: one can.
+func findForbidden(vm *planner.VM) string {
+	stopsOnlyOperators := func(b blocker.Blocker) bool { return b.Stops&blocker.Optional == 0 }
+	return vm.FindBlockers(blocker.Manual).Keep(stopsOnlyOperators).FormatFirst()
 }
 
 // prepareReview returns the round that checks a step against the real hosts.
@@ -115,8 +122,8 @@ func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m c
 	if reply.Missing != nil {
 		return reply.Host.Name + ": " + reply.Missing.Error()
 	}
-	if vm := view.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && vm.AdviseOnly != "" {
-		return vm.AdviseOnly
+	if vm := view.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && findForbidden(vm) != "" {
+		return findForbidden(vm)
 	}
 	round.Host.UnmetNeeds, obstacle = reply.Answer.AskForCapacity(round.Now, m.ForVM, &round.Host, round.Policy)
 	return obstacle

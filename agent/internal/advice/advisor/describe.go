@@ -49,7 +49,7 @@ func describeStep(s *clusterplan.Step, hosts map[planner.HostID]*planner.Host) a
 		step.Bytes += predicted.Bytes
 		step.CopyS += predicted.CopyTime.Seconds()
 		step.DowntimeMS = max(step.DowntimeMS, float64(predicted.Blackout.Milliseconds()))
-		step.AdviseOnly = cmp.Or(step.AdviseOnly, hostcall.CleanText(vm.AdviseOnly, hostcall.MaxText))
+		step.AdviseOnly = cmp.Or(step.AdviseOnly, hostcall.CleanText(findForbidden(vm), hostcall.MaxText))
 	}
 	return step
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/room"
 	"headroom/predict"
@@ -75,7 +76,7 @@ func changePools(pools []planner.StorageSpace, change func(planner.StorageSpace,
 
 // afterArrival returns a VM on a host whose cores take slowdown times as long.
 func afterArrival(vm planner.VM, slowdown float64) planner.VM {
-	vm.Busy = "its step of the plan" // no VM migrates twice
+	vm.AddBlocker(blocker.New(blocker.Planned, "its step of the plan")) // no VM migrates twice
 	vm.ZoneRival = ""
 	if slowdown == 1 {
 		return vm

@@ -1,6 +1,7 @@
 package clusterplan
 
 import (
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -56,7 +57,7 @@ func (h *host) maySend(id planner.VMID) bool {
 	}
 	for i := range h.Host.VMs {
 		if vm := &h.Host.VMs[i]; vm.ID == id {
-			return h.Frozen == "" && vm.Busy == "" && vm.Held == ""
+			return h.Frozen == "" && len(vm.FindBlockers(blocker.Optional)) == 0
 		}
 	}
 	return false

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/predict"
 )
@@ -254,7 +255,8 @@ func decodeVMs(now time.Time, body []byte, after planner.VMID) (vms []planner.VM
 func isPlausible(vm *planner.VM) bool {
 	p := &vm.Policy
 	rules := p.RuleLists().Count() + len(p.Hosts)
-	isLiveOrStays := vm.Method == planner.MethodLive || vm.IsContainer() && vm.Unmovable != "" // a plan restarts no guest
+	stays := len(vm.FindBlockers(blocker.Follow).KeepLasting().Without(blocker.LocalDisks)) > 0
+	isLiveOrStays := vm.Method == planner.MethodLive || vm.IsContainer() && stays // a plan restarts no guest
 	return isLiveOrStays && rules <= maxRules && isAmount(float64(vm.Memory)) && isAmount(float64(vm.NowCPU))
 }
 
@@ -268,6 +270,7 @@ type seriesReader struct {
 
 func (r *seriesReader) readVM(now time.Time, in *wireVM) planner.VM {
 	vm := in.VM
+	vm.SetBlockers(vm.ListBlockers()) // only the released fields travel
 	for i, fields := range listDemandFields(&vm) {
 		demand := &in.Demands[i]
 		*fields.near = r.readForecast(demand.Near)

@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
@@ -24,10 +25,11 @@ func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
 			size = defaultDiskBytes
 		}
 		managed.AddCopiedDisk(dom, disk, pool, int64(size))
-		dom.LocalDisks = fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself", name, pool)
+		local := blocker.New(blocker.LocalDisks, fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself", name, pool))
 		if !dom.Metadata.MovesDisks {
-			dom.LocalDisks += ": use --with-disks, or to copy it with each migration, run " + in.formatCommand("config set", keyPrefix+"disks=move")
+			local.Remedy = "use --with-disks, or to copy it with each migration, run " + in.formatCommand("config set", keyPrefix+"disks=move")
 		}
+		dom.ReplaceBlockers(local)
 		return
 	default:
 		dom.Block(fmt.Sprintf("its disk %s is only on this host: a volume of a shared pool would move with it", name))

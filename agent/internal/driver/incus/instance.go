@@ -18,6 +18,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
+	"headroom/internal/blocker"
 )
 
 // instance is a VM or a container.
@@ -120,7 +121,8 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		dom := m.newDomain(&c, in, list.operations)
 		if other := names[dom.ID]; other != "" { // an imported backup keeps the UUID
 			dom.ID += "-" + dom.Name
-			dom.Block("it has the UUID of " + other + ": " + in.adviseRestart(in.formatCommand("config set", "volatile.uuid="+newUUID), ""))
+			dom.AddBlocker(blocker.New(blocker.TiedToHost, "it has the UUID of "+other).
+				WithRemedy(in.adviseRestart(in.formatCommand("config set", "volatile.uuid="+newUUID), "")))
 		}
 		names[dom.ID], out = dom.Name, append(out, dom)
 	}
@@ -170,13 +172,14 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
 	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(),
 		Persistent: !in.IsEphemeral, Migratable: true,
-		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.domainReference())}
+		Hardware: platform.Hardware{Platform: c.platformName()}}
 	if dom.State.Live() && in.Type == "container" {
 		dom.Container = &platform.Container{CgroupDir: payloadCgroups + in.fullName()}
 	} else if dom.State.Live() {
 		dom.PID = m.readPID(in.fullName()) // without it, the sampler says that there is no process
 	}
-	dom.Job = cmp.Or(dom.Job, c.describeUnknown(in))
+	dom.AddBlocker(blocker.New(blocker.Job, busy.describeJob(in.domainReference())))
+	dom.AddBlocker(blocker.New(blocker.Job, c.describeUnknown(in)))
 	if err := in.checkState(); err != nil && dom.Job == "" { // an operation may freeze it for a while
 		dom.BlockMigration(err.Error())
 	}
@@ -294,7 +297,8 @@ func (m *Manager) checkRestart(dom *platform.Domain, c *cluster, in *instance) {
 		}
 	}
 	if !isStateful {
-		dom.BlockMigration(why + ": " + in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false")))
+		dom.AddBlocker(blocker.New(blocker.CannotMigrate, why).
+			WithRemedy(in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false"))))
 	}
 }
 

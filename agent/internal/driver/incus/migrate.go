@@ -15,6 +15,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -142,17 +143,17 @@ func (m *Manager) checkRequest(ctx context.Context, o managed.Request) error {
 		return err
 	}
 	c, _ := m.cluster.Last()
-	switch dom := m.newDomain(&c, &in, busy); {
+	dom := m.newDomain(&c, &in, busy)
+
+	switch {
 	case o.Method != planner.MethodLive && c.hasOfflineGuest(&in):
 		return managed.CheckOfflineGuest(&dom, o)
 	case o.Method != planner.MethodLive || !c.hasVM(&in) || dom.State != platform.Running:
 		return fmt.Errorf("the VM is %s on %s", strings.ToLower(in.Status), in.Location)
-	case dom.Job != "" || busy.isMoving(reference):
-		return fmt.Errorf("the VM waits until this ends: %s", cmp.Or(dom.Job, "another move"))
-	case !dom.Migratable:
-		return errors.New(dom.MigrationBlocker)
+	case busy.isMoving(reference):
+		dom.AddBlocker(blocker.New(blocker.Job, "another move"))
 	}
-	return nil
+	return managed.CheckBlockers(&dom, true) // the agent has checked the consent for its disks
 }
 
 // StartMigration returns the ID of the operation.

@@ -3,13 +3,13 @@ package incus
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/url"
 	"time"
 
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // parentAge is how long the inventory keeps the parent of a network, which costs a call.
@@ -77,11 +77,11 @@ func (m *Manager) addNIC(dom *platform.Domain, c *cluster, in *instance, name st
 	reach, isBridge, err := m.findReach(network, networkName)
 	switch {
 	case cmp.Or(nic["acceleration"], "none") != "none":
-		dom.Block(fmt.Sprintf("its device %s uses a card of this host: remove its option acceleration", name))
+		dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its device %s uses a card of this host", name).WithRemedy("remove its option acceleration"))
 	case kind == "ovn": // it spans the cluster
 	case kind == "": // describeUnknown makes the instance wait for its network
 	case kind == "sriov", kind == "physical" && !isBridge && err == nil:
-		dom.Block(fmt.Sprintf("its device %s in the network %s is a card of this host: %s", name, networkName, remedy))
+		dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its device %s in the network %s is a card of this host", name, networkName).WithRemedy(remedy))
 	case kind == "bridge", kind == "bridged", kind == "macvlan", kind == "physical":
 		if nic["network"] == "" { // every member has a managed network
 			dom.Networks = append(dom.Networks, networkName)
@@ -89,7 +89,7 @@ func (m *Manager) addNIC(dom *platform.Domain, c *cluster, in *instance, name st
 		howToAllow := "if that does no harm, run " + in.formatCommand("config set", keyPrefix+"private-networks=leave")
 		safety.ClaimNetwork(dom, networkName, reach, err, howToAllow)
 	default:
-		dom.Block(fmt.Sprintf("its device %s of nictype %.40s belongs to this host: %s", name, kind, remedy))
+		dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its device %s of nictype %.40s belongs to this host", name, kind).WithRemedy(remedy))
 	}
 }
 

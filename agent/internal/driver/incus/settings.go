@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // instanceSettings classifies the configuration of an instance in Incus 6 and 7.
@@ -60,7 +61,8 @@ func (m *Manager) inspectSettings(dom *platform.Domain, in *instance) {
 		case key == "nvidia.runtime" && isTrue(in.Config[key]) && in.Type == "container":
 			safety.ClaimFinding(dom, safety.HostDevice, "its setting nvidia.runtime needs the NVIDIA driver of its host", "")
 		case key == "security.sev" && isTrue(in.Config[key]) && in.migratesLive():
-			dom.Block(fmt.Sprintf("its setting %s binds it to hardware of this host: remove the setting if it is not needed", key))
+			dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its setting %s binds it to hardware of this host", key).
+				WithRemedy("remove the setting if it is not needed"))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {

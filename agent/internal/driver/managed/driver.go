@@ -18,6 +18,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -170,8 +171,8 @@ func (d *Driver) completeDomain(dom *platform.Domain) {
 		m.MovedAt = r.Migrations[n-1]
 	}
 	if time.Now().Before(r.HeldUntil) {
-		dom.Held = fmt.Sprintf("a waiting period until %s: it was moved back after headroom had migrated it",
-			r.HeldUntil.UTC().Format("2006-01-02 15:04 MST"))
+		until := r.HeldUntil.UTC().Format("2006-01-02 15:04 MST")
+		dom.ReplaceBlockers(blocker.New(blocker.Held, "a waiting period until "+until+": it was moved back after headroom had migrated it"))
 	}
 }
 

@@ -1,7 +1,6 @@
 package managed
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -23,19 +23,21 @@ func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.D
 
 // CheckOfflineGuest returns why an order does not fit the current state of its guest.
 func CheckOfflineGuest(guest *platform.Domain, o Request) error {
-	switch {
-	case driver.MethodOf(guest) != o.Method:
+	if driver.MethodOf(guest) != o.Method {
 		return fmt.Errorf("the guest is %s now", guest.State)
-	case guest.Job != "":
-		return fmt.Errorf("the guest waits until this ends: %s", guest.Job)
-	case !guest.Migratable || guest.AdviseOnly != "":
-		return errors.New(cmp.Or(guest.MigrationBlocker, guest.AdviseOnly))
-	case safety.DigestFindings(guest) != o.findings:
+	}
+	if err := CheckBlockers(guest, o.WithDisks); err != nil { // the manager would copy disks without being asked
+		return err
+	}
+	if safety.DigestFindings(guest) != o.findings {
 		return errors.New("its devices or settings have changed since the destination checked them: try again")
-	case guest.LocalDisks != "" && !o.WithDisks: // the manager would copy them without being asked
-		return errors.New(guest.LocalDisks)
 	}
 	return nil
+}
+
+// CheckBlockers asks the gate about a guest that the manager has described just before its migration is requested.
+func CheckBlockers(guest *platform.Domain, withDisks bool) error {
+	return guest.ListBlockers().Filter(blocker.Request{Cause: blocker.Manual, WithDisks: withDisks}).ToError("the guest")
 }
 
 // findRestarter returns nil unless the driver has to stop and start the guest of an order itself.

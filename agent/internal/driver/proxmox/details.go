@@ -20,6 +20,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
+	"headroom/internal/blocker"
 )
 
 const (
@@ -198,10 +199,10 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	const check = "Proxmox VE's check of it"
 	switch {
 	case d.problem != "":
-		dom.Job = cmp.Or(dom.Job, check+", which fails: "+d.problem)
+		dom.AddBlocker(blocker.New(blocker.Job, check+", which fails: "+d.problem))
 		return
 	case d.pid != g.PID:
-		dom.Job = cmp.Or(dom.Job, check)
+		dom.AddBlocker(blocker.New(blocker.Job, check))
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
@@ -217,10 +218,10 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	speed, _ := strconv.ParseUint(string(d.config["migrate_speed"]), 10, 32)
 	dom.CopyLimit = float64(speed) * units.MiB
 	if d.isForbidden {
-		dom.AdviseOnly = "the token may not migrate it: give it VM.Migrate, as " + guide + " says"
+		dom.AddBlocker(blocker.New(blocker.AdviseOnly, "the token may not migrate it").WithRemedy("give it VM.Migrate, as " + guide + " says"))
 	}
 	if isOnCeph := g.usesCeph && !g.usesKernel; d.hiddenStorage != "" && !isOnCeph && !isReplicated {
-		dom.FailoverBlocker = "its storage " + d.hiddenStorage + " may be local: " + grantAudit
+		dom.AddBlocker(blocker.New(blocker.NoFailover, "its storage "+d.hiddenStorage+" may be local").WithRemedy(grantAudit))
 	}
 	d.check.addToDomain(dom, isReplicated)
 	for _, node := range slices.Sorted(maps.Keys(d.check.NotAllowed)) {
@@ -230,7 +231,8 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	}
 }
 
-const offerDiskFlag = "use --with-disks"
+// orTagDisks continues the remedy for a local disk.
+const orTagDisks = ", or to copy it with each migration, give the VM the tag " + tagPrefix + "disks.move"
 
 var (
 	cloudInitVolume = regexp.MustCompile(`vm-\d+-cloudinit`)
@@ -250,7 +252,8 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	}
 	if i := slices.Index(devices, "clipboard=vnc"); i >= 0 {
 		devices = slices.Delete(devices, i, i+1)
-		blockLiveMigration(dom, "its machine version cannot migrate with clipboard=vnc: remove that from its display, and restart it")
+		dom.AddBlocker(blocker.New(blocker.CannotMigrate, "its machine version cannot migrate with clipboard=vnc").
+			WithRemedy("remove that from its display, and restart it"))
 	}
 	if slices.Sort(devices); len(devices) > 0 {
 		dom.Block("it uses devices of this node: " + strings.Join(slices.Compact(devices), ", "))
@@ -260,26 +263,31 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 		switch {
 		case disk.IsCD != 0 && cloudInitVolume.MatchString(disk.Volume): // it moves along by itself
 		case disk.IsCD != 0:
-			dom.Block(fmt.Sprintf("its CD %s is only on this node: eject it, and remove the snapshots that have it", disk.Volume))
+			dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its CD %s is only on this node", disk.Volume).
+				WithRemedy("eject it, and remove the snapshots that have it"))
 		case strings.HasPrefix(disk.Volume, "/") || linkedClone.MatchString(disk.Volume):
-			dom.Block(fmt.Sprintf("its disk %s is a device of this node or a linked clone: move the disk to another storage", disk.Volume))
+			dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its disk %s is a device of this node or a linked clone", disk.Volume).
+				WithRemedy("move the disk to another storage"))
 		case isReplicated && disk.MayReplicate != 0: // the nodes that may get the VM have it, and get only its last changes
 		case len(disk.Snapshots) > 0 && !isOffline: // offline, Proxmox VE copies the snapshots or refuses to begin
-			dom.Block(fmt.Sprintf("its disk %s is only on this node and has snapshots: remove them, or replicate it", disk.Volume))
+			dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its disk %s is only on this node and has snapshots", disk.Volume).
+				WithRemedy("remove them, or replicate it"))
 		case disk.IsTPMState != 0: // it moves along by itself
-			dom.FailoverBlocker = fmt.Sprintf("its TPM state %s is only on this node", disk.Volume)
+			dom.AddBlocker(blocker.New(blocker.NoFailover, fmt.Sprintf("its TPM state %s is only on this node", disk.Volume)))
 		case disk.Size <= 0 && !isOffline:
-			dom.Block(fmt.Sprintf("its disk %s is only on this node, and its size is not known: remove it if it is unused", disk.Volume))
+			dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its disk %s is only on this node, and its size is not known", disk.Volume).
+				WithRemedy("remove it if it is unused"))
 		default:
 			storage, _, _ := strings.Cut(disk.Volume, ":")
 			managed.AddCopiedDisk(dom, platform.Disk{Target: disk.Volume, Source: disk.Volume}, storage, int64(disk.Size))
 		}
 	}
 	if len(dom.Disks) > 0 {
-		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source)
+		local := blocker.New(blocker.LocalDisks, fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source))
 		if !dom.Metadata.MovesDisks {
-			dom.LocalDisks += ": " + offerDiskFlag + ", or to copy it with each migration, give the VM the tag " + tagPrefix + "disks.move"
+			local.Remedy = "use --with-disks" + orTagDisks
 		}
+		dom.ReplaceBlockers(local)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -64,8 +65,8 @@ func (c *cluster) listEvacuees(ids map[string]planner.VMID) (guests []room.Evacu
 			Hosts: c.listEvacuationNodes(partners),
 			Group: slices.Min(partners),
 		}
-		if dom.CanFailOver {
-			guest.Hold = dom.MigrationBlocker
+		if rule, isHeld := dom.Blockers.Find(blocker.HARule); isHeld && !dom.Blockers.Has(blocker.TiedToHost) {
+			guest.Hold = rule.String()
 		}
 		if len(guest.Hosts) > 0 {
 			guests = append(guests, guest)

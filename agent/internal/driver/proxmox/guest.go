@@ -20,6 +20,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
+	"headroom/internal/blocker"
 )
 
 // listing is the VMs of this node, and the containers that run.
@@ -265,7 +266,7 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 		dom.CPUModel = cmp.Or(m.host.CPU.Model, "unknown")
 	}
 	if g.Lock != "" {
-		dom.Job = "its lock " + g.Lock
+		dom.AddBlocker(blocker.New(blocker.Job, "its lock "+g.Lock))
 	}
 	if m.hasStaleLock(g) {
 		dom.BlockMigration(describeStaleLock(vmid, c.node)) // HA removes the lock in a failover
@@ -286,7 +287,7 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 	m.applyProtection(c, &dom, g, m.detailsOf(g.id))
 	g.addAlias(&dom)
 	if m.hasStaleLock(g) {
-		dom.Job = "" // waiting would not help
+		dom.SetBlockers(dom.ListBlockers().Without(blocker.Job)) // waiting would not help
 	}
 	if g.usesCeph {
 		dom.Disks = append(dom.Disks, platform.Disk{Target: "ceph", Source: "Ceph", Identity: platform.NetworkIdentity + "rbd"})

@@ -16,6 +16,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // highAvailability is the state and the rules of HA.
@@ -223,7 +224,7 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 		return
 	}
 	if !s.isSettled(dom.State != platform.ShutOff) {
-		dom.Job = cmp.Or(dom.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued"))
+		dom.AddBlocker(blocker.New(blocker.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued")))
 	}
 	for _, r := range c.ha.rules {
 		members := strings.Split(r.Resources, ",")
@@ -248,7 +249,7 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 			}
 		case r.Type == "resource-affinity" && r.Affinity == "positive":
 			if i := slices.IndexFunc(members, func(other string) bool { return other != id && c.ha.services[other].ID != "" }); i >= 0 {
-				dom.BlockMigration(describePartner(members[i]))
+				dom.AddBlocker(blocker.New(blocker.HARule, describePartner(members[i])))
 				written[place] = []api.Rule{{Kind: "affinity", Value: "group:ha-" + string(r.Name)}} // they fail over together
 			}
 		default:
@@ -297,7 +298,7 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 	if level == "must" && slices.Equal(allowed, []string{c.node}) {
 		dom.Block(c.describeOnlyNode(dom, r, listed))
 	} else if isOnBest {
-		dom.BlockMigration(c.describeOnlyNode(dom, r, listed))
+		dom.AddBlocker(blocker.New(blocker.HARule, c.describeOnlyNode(dom, r, listed)))
 	}
 	// A tag that names more hosts must not widen the rule.
 	for _, node := range slices.Sorted(maps.Keys(c.online)) {

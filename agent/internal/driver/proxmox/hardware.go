@@ -44,15 +44,6 @@ func countMaxVCPUs(config map[string]word) int {
 	return max(1, sockets) * max(1, cores)
 }
 
-// blockLiveMigration keeps a VM whose hardware QEMU cannot migrate. The reason replaces that of an HA rule,
-// because a drain would otherwise hand the VM over to HA.
-func blockLiveMigration(dom *platform.Domain, why string) {
-	dom.BlockMigration(why)
-	if dom.CanFailOver {
-		dom.MigrationBlocker = why
-	}
-}
-
 // findHugePageSize returns KiB. For "any", Proxmox VE takes the largest pages into which the memory divides.
 func findHugePageSize(setting string, memoryMiB int) int {
 	if setting == "1024" || setting == "any" && memoryMiB%1024 == 0 {

@@ -3,7 +3,6 @@ package proxmox
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"net/url"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -108,18 +108,19 @@ func (m *Manager) newOfflineDomain(c *cluster, g *guest, d details) platform.Dom
 		m.host.CPU.ClaimFlags(&dom, option)
 	}
 	if g.Lock == "suspended" {
-		dom.Block("it is hibernated: resume it, and migrate it live")
+		dom.AddBlocker(blocker.New(blocker.TiedToHost, "it is hibernated").WithRemedy("resume it, and migrate it live"))
 	} else if g.Lock != "" {
-		dom.Job = "its lock " + g.Lock
+		dom.AddBlocker(blocker.New(blocker.Job, "its lock "+g.Lock))
 	}
 	c.applyRules(&dom, g)
 	m.applyProtection(c, &dom, g, d)
 	if d.volumes.unknownStorage != "" && dom.LocalDisks != "" {
-		dom.LocalDisks = fmt.Sprintf("the token cannot see whether its storage %s is shared: "+
-			"use --with-disks, or give the token Datastore.Audit", d.volumes.unknownStorage)
+		local := blocker.New(blocker.LocalDisks, "the token cannot see whether its storage "+d.volumes.unknownStorage+" is shared")
+		local.Remedy = "use --with-disks, or give the token Datastore.Audit"
 		if m.isRemote() {
-			dom.LocalDisks = "its storage " + d.volumes.unknownStorage + " may be local"
+			local = blocker.New(blocker.LocalDisks, "its storage "+d.volumes.unknownStorage+" may be local")
 		}
+		dom.ReplaceBlockers(local)
 	}
 	return dom
 }

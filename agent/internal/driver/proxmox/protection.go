@@ -6,13 +6,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 const (
@@ -96,9 +96,8 @@ func (m *Manager) describeProtection(c *cluster, vmid word) safety.Protection {
 func (m *Manager) applyProtection(c *cluster, dom *platform.Domain, g *guest, d details) {
 	p := m.describeProtection(c, g.VMID)
 	d.addToDomain(dom, g, p.HasReplica())
-	if m.isRemote() { // an assessment has neither that flag nor the installed guide
-		dom.LocalDisks = strings.Replace(dom.LocalDisks, offerDiskFlag, "move it to shared storage", 1)
-		dom.FailoverBlocker = strings.TrimSuffix(dom.FailoverBlocker, ": "+grantAudit)
+	if m.isRemote() {
+		adaptRemedies(dom)
 	}
 	p.Apply(dom)
 	for _, node := range p.Hosts {
@@ -132,4 +131,19 @@ func (m *Manager) whyBackupsNeedNode(c *cluster) string {
 		}
 	}
 	return ""
+}
+
+// adaptRemedies rewords the remedies for an assessment, which has neither the flag --with-disks nor the installed guide.
+func adaptRemedies(dom *platform.Domain) {
+	blockers := slices.Clone(dom.ListBlockers())
+
+	for i := range blockers {
+		switch b := &blockers[i]; {
+		case b.Code == blocker.LocalDisks && b.Remedy != "":
+			b.Remedy = "move it to shared storage" + orTagDisks
+		case b.Code == blocker.NoFailover:
+			b.Remedy = ""
+		}
+	}
+	dom.SetBlockers(blockers)
 }

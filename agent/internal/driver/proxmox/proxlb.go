@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // applyProxLB translates the tags of the balancer ProxLB. As there, only the beginning of a tag selects its kind,
@@ -17,7 +18,7 @@ func (c *cluster) applyProxLB(dom *platform.Domain, g *guest, written map[string
 		switch {
 		case strings.HasPrefix(tag, "plb_ignore"):
 			dom.IgnoredBy = origin
-			dom.BlockMigration("its " + origin + " excludes it from all migrations: remove the tag")
+			dom.AddBlocker(blocker.New(blocker.CannotMigrate, "its "+origin+" excludes it from all migrations").WithRemedy("remove the tag"))
 		case strings.HasPrefix(tag, "plb_pin_") && tag != "plb_pin_":
 			written[origin] = []api.Rule{c.translatePin(strings.TrimPrefix(tag, "plb_pin_"))}
 		case strings.HasPrefix(tag, "plb_anti_affinity"), strings.HasPrefix(tag, "plb_exclude_"):

@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 )
 
 // vmSettings classifies the configuration of a VM in Proxmox VE 8 and 9. Proxmox VE's own precondition check covers
@@ -133,7 +134,8 @@ func (u *hostUse) addToDomain(dom *platform.Domain, config map[string]word) {
 	safety.ClaimRaw(dom, u.rawKey, string(config[u.rawKey]), u.raw)
 	if u.hasVirGL && dom.State != platform.ShutOff {
 		safety.ClaimFile(dom, "/dev/dri", "vga")
-		blockLiveMigration(dom, "its display virtio-gl cannot migrate live: choose another display and restart it, or shut it down and use --offline")
+		dom.AddBlocker(blocker.New(blocker.CannotMigrate, "its display virtio-gl cannot migrate live").
+			WithRemedy("choose another display and restart it, or shut it down and use --offline"))
 	}
 	const howToAllow = "if that does no harm, give the VM the tag " + tagPrefix + "private-networks.leave"
 	for _, bridge := range slices.Sorted(maps.Keys(u.bridges)) {

@@ -9,9 +9,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/maintenance/servicestest"
-	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
-	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/internal/meshtest"
 	"headroom/planner"
 )
@@ -41,10 +40,10 @@ func TestDestinationHoldsCapacityUntilTheDrainEnds(t *testing.T) {
 }
 
 func TestDryRunAcceptsAVMThatIsBusyOnlyForSeconds(t *testing.T) {
-	for busy, fits := range map[string]bool{view.RecordingArrival: true, platform.JobMonitorCommand: true, "backup": false} {
+	for busy, fits := range map[blocker.Code]bool{blocker.Arrival: true, blocker.Monitor: true, blocker.Job: false} {
 		synctest.Test(t, func(t *testing.T) {
 			web := servicestest.NewVM("web", 8)
-			web.Busy = busy
+			web.AddBlocker(blocker.New(busy, "something"))
 			hv := servicestest.Start(t, []planner.VM{web}, nil)
 			plan, err := hv[0].PreviewDrain(t.Context(), api.DrainRequest{})
 			if err != nil || plan.Fits != fits || len(plan.Moves) != 1 {

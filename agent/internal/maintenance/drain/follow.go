@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/orders"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -71,7 +72,7 @@ func (s *Drainer) observeSituation() situation {
 	now.counts = situationCounts{len(h.Missing), len(h.Leases), len(h.Learned.Recent), len(s.opts.View.State().Backoffs)}
 	for i := range h.VMs {
 		now.vms = append(now.vms, h.VMs[i].ID)
-		if h.VMs[i].Busy != "" {
+		if h.VMs[i].FindBlockers(blocker.Drain).HasPassing() {
 			now.busy = append(now.busy, h.VMs[i].ID)
 		}
 	}
@@ -204,7 +205,8 @@ func (p *madePlan) listSteps() (steps []planner.DrainStep) {
 	h := p.drain.check.Host()
 	for _, vm := range slices.Concat(h.VMs, h.Drain.Guests) {
 		if !slices.ContainsFunc(steps, func(s planner.DrainStep) bool { return s.VM == vm.ID }) {
-			steps = append(steps, planner.DrainStep{VM: vm.ID, Why: cmp.Or(vm.Busy, "another host has a lease for it")})
+			passing := vm.FindBlockers(blocker.Drain).Keep(blocker.Blocker.IsPassing)
+			steps = append(steps, planner.DrainStep{VM: vm.ID, Why: cmp.Or(passing.FormatFirst(), "another host has a lease for it")})
 		}
 	}
 	return steps

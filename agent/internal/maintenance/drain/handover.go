@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"headroom/agent/api"
+	"headroom/internal/blocker"
 	"headroom/planner/room"
 )
 
@@ -32,8 +33,8 @@ func (d *ownDrain) whyStaysWithoutHold(e *room.Evacuee) (lasting, passing string
 		return "that restarts the container, which needs --restart-containers", ""
 	}
 	vm := *found
-	if vm.Unmovable == e.Hold {
-		vm.Unmovable = ""
+	if e.Hold != "" {
+		vm.SetBlockers(vm.ListBlockers().Without(blocker.HARule))
 	}
 	return splitRefusals(d.check.WhyStays(&vm))
 }

@@ -11,10 +11,8 @@ import (
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
-	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -87,10 +85,10 @@ func (d *ownDrain) whyWaits(m *room.Move) string {
 	if vm == nil || m.To == "" {
 		return ""
 	}
-	if vm.Busy == view.RecordingArrival || vm.Busy == platform.JobMonitorCommand {
-		vm = new(*vm) // others read it
-		vm.Busy = ""
-	}
+
+	vm = new(*vm) // others read it
+	vm.SetBlockers(vm.ListBlockers().WithoutBrief())
+
 	_, passing := splitRefusals(slices.Concat(d.check.WhyStays(vm), d.check.WhyNotTo(vm, m.To)))
 	return passing
 }

@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -62,9 +63,6 @@ func (s *Service) List(ctx context.Context, nameOrID string) ([]planner.VM, erro
 	for i := range domains {
 		guest := s.Describe(&domains[i])
 		guest.Method = planner.MethodOffline
-		guest.Unmovable = cmp.Or(guest.Unmovable, domains[i].AdviseOnly)
-		guest.Busy = domains[i].Job
-		guest.Guarded = true // a guard only protects a live migration
 		guests[i] = guest
 	}
 	return guests, nil
@@ -79,7 +77,8 @@ func (s *Service) Probe(ctx context.Context, guest planner.VM, candidates []plan
 	if o.Overcommit {
 		need.Overcommit = planner.OvercommitAnywhere
 	}
-	placement := Placement{Obstacles: guest.MigrationRefusals(), Offers: s.SendProbes(ctx, need, candidates)}
+	obstacles := planner.RefuseBlockers(guest.FindBlockers(blocker.Manual))
+	placement := Placement{Obstacles: obstacles, Offers: s.SendProbes(ctx, need, candidates)}
 	if len(placement.Obstacles) > 0 {
 		return placement
 	}

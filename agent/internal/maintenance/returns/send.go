@@ -16,6 +16,7 @@ import (
 	"headroom/agent/internal/thishost/departures"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/records"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -239,9 +240,11 @@ func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostI
 	p := s.opts.View.Policy()
 	restrictions := planner.CauseReturn.HostRefusals(now, h, &p)
 	isRejected := slices.ContainsFunc(s.opts.Commands.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve })
+	blockers := vm.FindBlockers(blocker.Return)
+
 	switch {
-	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
-		return returnAnswer{State: api.ReturnWaits, Reason: "waits until this ends: " + vm.Busy}, true
+	case blockers.HasPassing() && !room.IsAwayFrom(vm, to): // its home may not be recorded yet
+		return returnAnswer{State: api.ReturnWaits, Reason: blockers.Keep(blocker.Blocker.IsPassing).Describe()}, true
 	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
 		return returnAnswer{State: api.ReturnStays, Reason: "it has not left that host in a drain of the last week"}, true
 	case vm.Method == planner.MethodOffline && !vm.Home.Offline, vm.Method == planner.MethodRestart && !vm.Home.RestartContainers:
@@ -250,8 +253,6 @@ func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostI
 	case vm.Method == planner.MethodRestart && h.Learned.RestartRefusals(vm.ID, vm.Home.Since) != nil:
 		why := "its last restart has failed, and is not repeated: " + s.adviseCommand(vm, s.opts.Cluster.HostName(to))
 		return returnAnswer{State: api.ReturnStays, Reason: why}, true
-	case vm.AdviseOnly != "":
-		return returnAnswer{State: api.ReturnStays, Reason: vm.AdviseOnly}, true
 	case isRejected:
 		return returnAnswer{State: api.ReturnStays, Reason: "an operator has rejected its migration"}, true
 	case len(restrictions) > 0 && isMomentary(restrictions[0]):

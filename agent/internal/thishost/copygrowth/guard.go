@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/agent/host"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -38,11 +39,11 @@ func (g *Guard) MarkWaiting(h *planner.Host, memory *host.Memory) []planner.VM {
 	marked := slices.Clone(h.VMs)
 	for i := range marked {
 		vm := &marked[i]
-		if vm.Busy != "" || slices.Contains(h.Outgoing, vm.ID) {
+		if slices.Contains(h.Outgoing, vm.ID) {
 			continue
 		}
 		if err := g.checkFit(vm, h, memory); err != nil {
-			vm.Busy = err.Error()
+			vm.AddBlocker(blocker.New(blocker.CopyMemory, err.Error()))
 		}
 	}
 	return marked

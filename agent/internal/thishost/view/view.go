@@ -15,9 +15,6 @@ import (
 	"headroom/planner"
 )
 
-// RecordingArrival is the planner.VM.Busy of a VM in the seconds after it has migrated to this host.
-const RecordingArrival = "the recording of its arrival in its metadata"
-
 // View is what the agent knows of its host at one moment. Goroutines share it without a lock, so nothing
 // that it refers to changes after it was published: who wants to change a slice copies it first.
 type View struct {

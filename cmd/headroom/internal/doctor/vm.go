@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 
 	"headroom/agent/api"
 )
@@ -26,6 +27,7 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	if d.Held != "" {
 		findings = append(findings, newWarning(d.Name, "is not migrated automatically during "+d.Held, "`headroom migrate` and drains still move it"))
 	}
+	findings = append(findings, warnOfDrainBlockers(&d)...)
 	if d.LastFailure != nil {
 		findings = append(findings, newWarning(d.Name, "its last migration, to "+d.LastFailure.To+", failed: "+d.LastFailure.Reason, ""))
 	}
@@ -58,4 +60,20 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 		findings = append([]Finding{what}, findings...)
 	}
 	return findings, len(d.Obstacles) == 0 && accept > 0
+}
+
+// warnOfDrainBlockers names what only lets an operator migrate the VM. The other blockers of a drain are among the obstacles.
+func warnOfDrainBlockers(d *api.Destinations) (findings []Finding) {
+	for _, b := range d.Blockers {
+		if !slices.Contains(b.Stops, "drain") || slices.Contains(b.Stops, "manual") {
+			continue
+		}
+
+		text := b.Text + ", so only `headroom migrate` moves it"
+		if b.IsPassing {
+			text = "only `headroom migrate` moves it until this ends: " + b.Text
+		}
+		findings = append(findings, newWarning(d.Name, text, b.Remedy))
+	}
+	return findings
 }

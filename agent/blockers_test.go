@@ -1,0 +1,177 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/maintenance/returns"
+	"headroom/agent/internal/resource"
+	"headroom/agent/platform"
+	"headroom/agent/vms"
+	"headroom/internal/blocker"
+	"headroom/planner"
+)
+
+// sharedDisks complete requests steadily unless their storage hangs.
+type sharedDisks struct {
+	isHung   atomic.Bool
+	requests atomic.Uint64
+}
+
+func (d faultyDriver) DiskStats(ctx context.Context) (map[string][]platform.DiskStats, error) {
+	storage := d.faults.storage.Load()
+	if storage == nil {
+		return d.Driver.DiskStats(ctx)
+	}
+	if !storage.isHung.Load() {
+		storage.requests.Add(1)
+	}
+
+	domains, err := d.Domains(ctx)
+	all := map[string][]platform.DiskStats{}
+	for _, dom := range domains {
+		all[dom.ID] = []platform.DiskStats{{Target: "vda", SharedStorage: "rbd:vms", Protocol: platform.ProtocolCeph, Requests: storage.requests.Load()}}
+	}
+	return all, err
+}
+
+func TestAllCommandsAgreeWhileStorageHangs(t *testing.T) {
+	for name, isManaged := range map[string]bool{"libvirt": false, "manager": true} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, 0, "auto", func(f *fleet) {
+				if isManaged {
+					f.manager = &fakeManager{f: f, moving: map[string]bool{}, info: map[string]platform.HostInfo{}, lasts: time.Second}
+				}
+				f.addHosts(2, "auto")
+				playStorageOutage(f)
+			})
+		})
+	}
+}
+
+// playStorageOutage drains h0, and lets the storage hang at h1 before the VMs return.
+func playStorageOutage(f *fleet) {
+	home, away := f.hosts[0], f.hosts[1]
+	storage := &sharedDisks{}
+	away.faults.storage.Store(storage)
+	var ids []string
+	for _, name := range []string{"db", "dns", "web"} {
+		ids = append(ids, f.addVM(0, name, constantDemand(0.05)))
+	}
+	areAllOn := func(host string) bool {
+		return !slices.ContainsFunc(ids, func(id string) bool { return f.runnersOf(id) != host })
+	}
+	f.waitForDemand()
+
+	if _, err := home.SetDrain(true, api.DrainRequest{}); err != nil {
+		f.t.Fatal(err)
+	}
+	f.waitUntil(5*time.Minute, "h0 is empty", func() bool { return areAllOn("h1") })
+	time.Sleep(6 * time.Minute) // steady use, from which a hang is inferred
+	before := away.agent.currentView().Host.VMs[0]
+
+	storage.isHung.Store(true)
+	time.Sleep(2 * time.Minute)
+	if _, err := home.SetDrain(false, api.DrainRequest{}); err != nil {
+		f.t.Fatal(err)
+	}
+	if _, err := home.agent.returner.BeginReturn(); err != nil {
+		f.t.Fatal(err)
+	}
+	time.Sleep(20 * time.Second)
+
+	for command, answer := range askAboutLeaving(f, before) {
+		if !strings.Contains(answer, "an outage of its shared storage") {
+			f.t.Errorf("%s does not name the outage: %s", command, answer)
+		}
+	}
+	if plan, err := away.ClusterPlan(f.t.Context()); err != nil || len(plan.Steps) > 0 {
+		f.t.Errorf("plan: %+v, %v", plan.Steps, err)
+	}
+	if !areAllOn("h1") {
+		f.t.Fatal("a VM has migrated while its storage hung")
+	}
+
+	storage.isHung.Store(false)
+	f.waitUntil(5*time.Minute, "the VMs have returned", func() bool { return areAllOn("h0") })
+}
+
+// askAboutLeaving returns what each command says about a VM of h1. The source's last check gets the VM as it was earlier.
+func askAboutLeaving(f *fleet, earlier planner.VM) map[string]string {
+	ctx, home, away := f.t.Context(), f.hosts[0], f.hosts[1]
+
+	doctor, _ := away.Destinations(ctx, earlier.Name)
+	_, migrateErr := away.Migrate(ctx, earlier.Name, api.MigrateRequest{To: "h0"})
+	drain, _ := away.PreviewDrain(ctx, api.DrainRequest{})
+	startErr := away.agent.startProbedMigration(ctx, earlier, "h0", planner.CauseContention)
+	if drain.Fits {
+		f.t.Error("a drain would empty the host")
+	}
+
+	return map[string]string{
+		"doctor":    fmt.Sprint(doctor.Obstacles),
+		"vms":       fmt.Sprint(away.VMs()[0].Blockers),
+		"migrate":   fmt.Sprint(migrateErr),
+		"drain":     fmt.Sprint(drain.Moves),
+		"return":    fmt.Sprint(home.agent.returner.Return()),
+		"the start": fmt.Sprint(startErr),
+	}
+}
+
+func TestAgentAddsBlockersOnlyWhereTheyApply(t *testing.T) {
+	running := platform.Domain{ID: "v", Name: "web", State: platform.Running, Migratable: true}
+	if found := newViewAgent("paused").listBlockers(&vms.VM{Domain: running}); len(found) > 0 {
+		t.Errorf("an ordinary VM has %v", found)
+	}
+
+	for code, change := range map[blocker.Code]func(*Agent, *vms.VM){
+		blocker.NoGuard:       func(a *Agent, _ *vms.VM) { a.config().Migration.Guard = "plain" },
+		blocker.StorageOutage: func(_ *Agent, v *vms.VM) { v.Usage.Outage = resource.Hung },
+		blocker.Prelaunch:     func(_ *Agent, v *vms.VM) { v.Domain.IsPrelaunch = true },
+	} {
+		a, v := newViewAgent("paused"), vms.VM{Domain: running}
+		change(a, &v)
+		if found := a.listBlockers(&v); len(found) != 1 || !found.Has(code) {
+			t.Errorf("got %v, want %s", found, code)
+		}
+
+		v.Domain.State = platform.ShutOff
+		if found := a.listBlockers(&v); len(found) > 0 {
+			t.Errorf("a shut-off VM has %v", found)
+		}
+	}
+}
+
+func TestLastCheckBeforeAStart(t *testing.T) {
+	for _, c := range []struct {
+		code             blocker.Code
+		cause            planner.Cause
+		isRefused, waits bool
+	}{
+		{code: blocker.Job, cause: planner.CauseManual, isRefused: true, waits: true},
+		{code: blocker.Monitor, cause: planner.CauseContention},
+		{code: blocker.Held, cause: planner.CauseBalance, isRefused: true, waits: true},
+		{code: blocker.Held, cause: planner.CauseDrain},
+		{code: blocker.NoGuard, cause: planner.CauseDrain, isRefused: true},
+		{code: blocker.NoGuard, cause: planner.CauseManual},
+		{code: blocker.AdviseOnly, cause: planner.CauseContention, isRefused: true},
+		{code: blocker.LocalDisks, cause: planner.CauseManual, isRefused: true},
+		{code: blocker.Container, cause: planner.CauseDrain}, // asked has the consent
+	} {
+		asked := planner.VM{Name: "web", Guarded: true}
+		current := asked
+		current.AddBlocker(blocker.New(c.code, "a reason"))
+
+		err := checkStart(&asked, &current, c.cause)
+		if (err != nil) != c.isRefused || errors.Is(err, returns.ErrBusy) != c.waits {
+			t.Errorf("%s, for the cause %s: %v", c.code, c.cause, err)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+// Package blocker says why a guest stays on its host. Drivers and the agent add each reason to the guest's [List], and
+// [List.Filter] is the only gate: the planner and every command ask it, each with its [Cause].
+//
+// Placement rules, capacity and the planner's own cool-downs are no blockers. They depend on a destination or on a decision.
+//
+// The package is pure, and imports nothing of this module.
+package blocker
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// Cause is why a guest is to leave its host. Several can be combined into a set.
+type Cause uint8
+
+// The causes. planner.Cause divides Optional further.
+const (
+	Manual   Cause = 1 << iota // an operator migrates this guest, or approves a step of a plan
+	Drain                      // an operator empties the host
+	Return                     // the guest goes back after a drain
+	Follow                     // it follows another guest of its affinity group
+	Optional                   // any other decision of the planner
+	Failover                   // its host has failed, and it is restarted on another one
+
+	// AnyMigration has all causes but Failover.
+	AnyMigration = Manual | Drain | Return | Follow | Optional
+)
+
+var causeNames = []string{"manual", "drain", "return", "follow", "optional"}
+
+// ListMigrations names the causes in a set, without Failover.
+func (c Cause) ListMigrations() []string {
+	names := []string{}
+	for i, name := range causeNames {
+		if c&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Blocker is one reason why a guest stays. Make it with New.
+type Blocker struct {
+	Code Code
+	// Text states the fact. For a passing blocker it names what has to end, such as "its lock backup".
+	Text string
+	// Remedy says what to do about this guest; empty: the general remedy of the code applies.
+	Remedy string
+	// Stops has the causes that the guest cannot leave for.
+	Stops Cause
+}
+
+// New returns a blocker that stops the causes of its code.
+func New(code Code, text string) Blocker {
+	return Blocker{Code: code, Text: text, Stops: code.findRow().stops}
+}
+
+// Newf is New with a formatted text.
+func Newf(code Code, format string, args ...any) Blocker {
+	return New(code, fmt.Sprintf(format, args...))
+}
+
+// WithRemedy returns the blocker with a remedy for its guest.
+func (b Blocker) WithRemedy(remedy string) Blocker {
+	b.Remedy = remedy
+	return b
+}
+
+// FindRemedy returns its own remedy, or else that of its code.
+func (b Blocker) FindRemedy() string { return cmp.Or(b.Remedy, b.Code.findRow().remedy) }
+
+// PreventsFailover reports whether the guest could not be restarted on another host either.
+func (b Blocker) PreventsFailover() bool { return b.Stops&Failover != 0 }
+
+// IsPassing reports whether the blocker ends by itself.
+func (b Blocker) IsPassing() bool {
+	field := b.Code.findRow().field
+	return field == fieldBusy || field == fieldHeld
+}
+
+// IsBrief reports whether it ends within seconds.
+func (b Blocker) IsBrief() bool { return b.Code.findRow().isBrief }
+
+// IsFoundByAgent reports whether it follows from the state of the host, so that a driver's description of the guest lacks it.
+func (b Blocker) IsFoundByAgent() bool { return b.Code.findRow().isFoundByAgent }
+
+// String returns the text with its own remedy.
+func (b Blocker) String() string {
+	switch {
+	case b.Remedy == "":
+		return b.Text
+	case strings.Contains(b.Text, ": "):
+		return b.Text + "; " + b.Remedy
+	}
+	return b.Text + ": " + b.Remedy
+}
+
+// Describe completes a sentence that begins with the guest's name.
+func (b Blocker) Describe() string {
+	switch {
+	case b.IsPassing():
+		return "waits until this ends: " + b.String()
+	case b.Code == NoGuard:
+		return b.String()
+	}
+	return "cannot be migrated: " + b.String()
+}
