@@ -25,11 +25,12 @@ const (
 )
 
 const verdictsSummary = "Real agents with default settings on real Ceph: four hosts with one OSD each, one monitor, and a VM on a pool of size 3. " +
+	"In stretch mode, two sites have two hosts each, every host has a monitor, and a fifth is the tiebreaker. " +
 	"The agents and the client use this machine's librados, and the OSDs keep their data in memory."
 
 const verdictsMethod = "Each layout is played once. `drain --wait` and `maintain` are asked about one host. The operator adds each flag that a refusal " +
 	"advises, unless it names a second pool or a CephFS that the client uses. Then the host's daemons are stopped, whatever the verdict, while the client " +
-	"writes to 64 objects of each pool. It hangs if a round takes over 15 seconds."
+	"writes to 64 objects of each pool. It hangs if a round takes over 15 seconds, or 45 in stretch mode, where the monitors hold an election."
 
 const verdictsFigures = "Each figure counts layouts. `missing_evidence_refusals` are safe stops that were refused because Ceph gave no answer. " +
 	"`accepted_refusals` needed `--accept` for a pool that has data, but no client. Any other refusal of a safe stop is needless, even if a flag lifts it."
@@ -88,8 +89,11 @@ func measureVerdicts(ctx context.Context, run *runner.Run, cases *runner.Cases[v
 	}
 
 	var err error
-	if slices.ContainsFunc(layouts, func(l layout) bool { return cases.IsDue(l.name) }) {
-		_, err = o.measureOnSite(ctx, verdictHosts, func(site *cephsite.Site) ([]sample, error) { return nil, playLayouts(ctx, site, cases) })
+	for _, isStretched := range []bool{false, true} {
+		due := slices.DeleteFunc(slices.Clone(layouts), func(l layout) bool { return l.isStretched != isStretched || !cases.IsDue(l.name) })
+		if len(due) > 0 && err == nil {
+			_, err = o.measureOnSite(ctx, verdictHosts, func(site *cephsite.Site) ([]sample, error) { return nil, playLayouts(ctx, site, due, cases) })
+		}
 	}
 
 	result, table := summarizeVerdicts(cases.ByName())
@@ -104,8 +108,8 @@ func measureVerdicts(ctx context.Context, run *runner.Run, cases *runner.Cases[v
 	return result, errors.Join(err, cases.EndRun())
 }
 
-func playLayouts(ctx context.Context, site *cephsite.Site, cases *runner.Cases[verdictResult]) error {
-	if err := prepareVerdictSite(ctx, site); err != nil {
+func playLayouts(ctx context.Context, site *cephsite.Site, due []layout, cases *runner.Cases[verdictResult]) error {
+	if err := prepareVerdictSite(ctx, site, due[0].isStretched); err != nil {
 		return err
 	}
 	version, err := site.Ceph.Run(ctx, "sh", "-ec", "ceph version | cut -d ' ' -f 3")
@@ -113,7 +117,7 @@ func playLayouts(ctx context.Context, site *cephsite.Site, cases *runner.Cases[v
 		return err
 	}
 
-	for _, l := range layouts {
+	for _, l := range due {
 		if !cases.IsDue(l.name) {
 			continue
 		}

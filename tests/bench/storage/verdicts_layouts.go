@@ -7,6 +7,8 @@ const (
 	verdictHosts = 4
 	// The verdict is about the target. The peer is the host whose trouble may make its reboot unsafe.
 	peer, target = 0, 1
+	// In stretch mode, each host has a further monitor, and farHost is at another site than those two.
+	farHost = 2
 
 	extraPool  = "extra"
 	fileSystem = "iso"
@@ -39,6 +41,11 @@ type layout struct {
 	hasFileSystem, lacksManager bool
 	peer                        peerState
 	flags                       []string
+
+	// isStretched layouts have a cluster of their own, because Ceph 16 cannot leave stretch mode.
+	isStretched bool
+	// downOSDs and downMonitors are the hosts whose daemon has stopped before the verdict.
+	downOSDs, downMonitors []int
 }
 
 const prepareRules = `ceph osd set noout
@@ -89,4 +96,9 @@ var layouts = []layout{
 	{name: "the manager and an OSD are down", lacksManager: true, peer: peerIsDown},
 	{name: "an abandoned pool, an update breaks an OSD", setup: abandonedPool, peer: peerBreaks},
 	{name: "the same with --ignore-storage", setup: abandonedPool, peer: peerBreaks, flags: []string{"--ignore-storage"}},
+
+	{name: "stretch mode, an OSD of the other site is down", isSafe: true, isStretched: true, downOSDs: []int{farHost}},
+	{name: "stretch mode, the site's other OSD is down", isStretched: true, downOSDs: []int{peer}},
+	{name: "stretch mode, the site's other monitor is down", isStretched: true, downMonitors: []int{peer}},
+	{name: "stretch mode, the site's other host is down", isSafe: true, isStretched: true, downOSDs: []int{peer}, downMonitors: []int{peer}},
 }

@@ -21,16 +21,30 @@ import (
 const (
 	// hangTime is how long the client's writes must wait to count as harmed.
 	hangTime = 15 * time.Second
+	// electionTime is added for a cluster with several monitors, which must notice that one is gone.
+	electionTime = 30 * time.Second
 	// statisticsDelay lets Ceph's reports catch up with a setup.
 	statisticsDelay = 8 * time.Second
 )
 
-func prepareVerdictSite(ctx context.Context, s *cephsite.Site) error {
+func startVerdictCeph(ctx context.Context, s *cephsite.Site, isStretched bool) error {
 	const settings = "mon_allow_pool_delete = true\nmon_allow_pool_size_one = true\nosd_recovery_sleep_hdd = 0\nosd_max_backfills = 8"
-	if err := s.StartCeph(ctx, ceph.Options{OSDs: s.Lab.Hosts(), HasManager: true, Settings: settings}); err != nil {
+	options, script := ceph.Options{OSDs: s.Lab.Hosts(), HasManager: true, Settings: settings}, prepareRules
+	if isStretched {
+		options.MoreMonitors, script = s.Lab.Hosts(), "ceph osd set noout"
+	}
+
+	if err := s.StartCeph(ctx, options); err != nil {
 		return err
 	}
-	if _, err := s.Ceph.Run(ctx, "sh", "-ec", prepareRules); err != nil {
+	if _, err := s.Ceph.Run(ctx, "sh", "-ec", script); err != nil || !isStretched {
+		return err
+	}
+	return s.Ceph.EnableStretchMode(ctx)
+}
+
+func prepareVerdictSite(ctx context.Context, s *cephsite.Site, isStretched bool) error {
+	if err := startVerdictCeph(ctx, s, isStretched); err != nil {
 		return err
 	}
 	if err := errors.Join(s.InstallKeys(ctx), s.StartEmptyVM(ctx, s.Lab.Host(verdictHosts-1), "app")); err != nil {
@@ -47,6 +61,8 @@ type layoutPlay struct {
 	layout
 	site      *cephsite.Site
 	isStopped [verdictHosts]bool // by OSD
+	// isMonitorStopped is only used in stretch mode.
+	isMonitorStopped [verdictHosts]bool
 }
 
 // play asks for the verdict, and then stops the target's daemons whatever that was.
@@ -76,7 +92,11 @@ func (p *layoutPlay) play(ctx context.Context) (result verdictResult, _ error) {
 	if err := p.stopTarget(ctx, writer); err != nil {
 		return result, err
 	}
-	advances, err := writer.Advances(hangTime)
+	limit := hangTime
+	if p.isStretched {
+		limit += electionTime
+	}
+	advances, err := writer.Advances(limit)
 	result.IsHarmed = !advances
 	writer.Stop()
 	return result, errors.Join(err, p.restore(ctx))
@@ -104,6 +124,13 @@ func (p *layoutPlay) causeTrouble(ctx context.Context) (err error) {
 		_, err = p.site.Nodes[peer].Headroom(ctx, "drain", "--wait")
 	}
 
+	for _, host := range p.downOSDs {
+		err = errors.Join(err, p.stopOSD(ctx, host))
+	}
+	for _, host := range p.downMonitors {
+		err = errors.Join(err, p.stopMonitor(ctx, host), cephsite.Sleep(ctx, electionTime))
+	}
+
 	if p.lacksManager {
 		return errors.Join(err, p.site.Ceph.SignalDaemon(ceph.Manager, syscall.SIGKILL))
 	}
@@ -122,6 +149,11 @@ func (p *layoutPlay) stopOSD(ctx context.Context, id int) error {
 	return p.site.Ceph.StopOSD(ctx, id)
 }
 
+func (p *layoutPlay) stopMonitor(ctx context.Context, host int) error {
+	p.isMonitorStopped[host] = true
+	return p.site.Ceph.StopMonitor(ctx, p.site.Lab.Host(host))
+}
+
 // stopTarget first makes sure that the peer's trouble alone does not harm the client.
 func (p *layoutPlay) stopTarget(ctx context.Context, writer *cephsite.Writer) error {
 	if p.peer == peerIsDrained {
@@ -137,10 +169,25 @@ func (p *layoutPlay) stopTarget(ctx context.Context, writer *cephsite.Writer) er
 	if p.hasFileSystem {
 		err = p.site.Ceph.SignalDaemon(ceph.MetadataServer, syscall.SIGKILL)
 	}
-	return errors.Join(err, p.stopOSD(ctx, target))
+
+	var stops errgroup.Group
+	stops.Go(func() error { return p.stopOSD(ctx, target) })
+	if p.isStretched {
+		stops.Go(func() error { return p.stopMonitor(ctx, target) })
+	}
+	return errors.Join(err, stops.Wait())
 }
 
 func (p *layoutPlay) restore(ctx context.Context) error {
+	for host, isStopped := range p.isMonitorStopped {
+		if !isStopped {
+			continue
+		}
+		if err := p.site.Ceph.StartMonitor(ctx, p.site.Lab.Host(host)); err != nil {
+			return err
+		}
+	}
+
 	var steps errgroup.Group
 	for id, isStopped := range p.isStopped {
 		if isStopped {

@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,6 +30,8 @@ type Options struct {
 	// Name tells the clusters of a lab apart, whose monitors need different hosts.
 	Name    string
 	Monitor *lab.Host
+	// MoreMonitors are the hosts of further monitors. They may include Monitor.
+	MoreMonitors []*lab.Host
 	// OSDs has the host of each OSD. The pool has a replica on each host, up to three.
 	OSDs []*lab.Host
 	// HasManager starts ceph-mgr beside the monitor. States of placement groups, df, quotas and ok-to-stop need it.
@@ -43,7 +44,7 @@ type Options struct {
 	Settings string
 }
 
-// Cluster is a running cluster with cephx and one monitor.
+// Cluster is a running cluster with cephx.
 type Cluster struct {
 	FSID string
 
@@ -63,7 +64,7 @@ func Available() error {
 
 const configTemplate = `[global]
 fsid = %[1]s
-mon_host = %[2]s
+mon_host = %[6]s
 public_network = %[2]s/24
 keyring = %[3]s/keyring
 run_dir = /run/ceph
@@ -71,7 +72,7 @@ pid_file = %[3]s/$name.pid
 crash_dir = %[3]s
 log_file = %[3]s/$name.log
 mon_cluster_log_file = %[3]s/cluster.log
-mon_data = %[3]s/mon
+mon_data = %[3]s/mon-$id
 mgr_data = %[3]s/mgr
 mgr_module_path = %[3]s/mgr
 osd_data = %[5]s/osd$id
@@ -89,7 +90,7 @@ func (c *Cluster) writeConfig() error {
 	for _, h := range c.options.OSDs {
 		hosts[h.Name()] = true
 	}
-	text := fmt.Sprintf(configTemplate, c.FSID, c.options.Address, c.dir, min(len(hosts), 3), cmp.Or(c.options.BlueStoreDir, c.dir))
+	text := fmt.Sprintf(configTemplate, c.FSID, c.options.Address, c.dir, min(len(hosts), 3), cmp.Or(c.options.BlueStoreDir, c.dir), c.formatMonitorHosts())
 	if c.options.BlueStoreDir != "" {
 		text += "bluestore_block_size = 2147483648\n"
 	} else {
@@ -102,17 +103,15 @@ func (c *Cluster) writeConfig() error {
 	return errors.Join(os.MkdirAll(filepath.Join(c.dir, "mgr"), 0o755), os.WriteFile(c.ConfigFile(), []byte(text), 0o644))
 }
 
-const startMonitorScript = `ceph-authtool -C keyring
+const createMapsScript = `ceph-authtool -C keyring
 key() { ceph-authtool keyring -g -n "$@"; }
 key mon. --cap mon 'allow *'
 key client.admin --cap mon 'allow *' --cap osd 'allow *' --cap mgr 'allow *' --cap mds 'allow *'
 key client.libvirt --cap mon 'profile rbd' --cap osd 'profile rbd'
 key mgr.a --cap mon 'profile mgr' --cap osd 'allow *'
 for i in $(seq 0 "$3"); do key "osd.$i" --cap mon 'profile osd' --cap mgr 'profile osd' --cap osd 'allow *'; done
-monmaptool --create --fsid "$1" --addv a "[v2:$2:3300,v1:$2:6789]" monmap
-mkdir -p /run/ceph
-ceph-mon -i a --mkfs --monmap "$PWD/monmap"
-ceph-mon -i a >mon.out 2>&1`
+fsid=$1 address=$2; shift 3
+monmaptool --create --fsid "$fsid" --addv a "[v2:$address:3300,v1:$address:6789]" "$@" monmap`
 
 // Start creates a cluster with the pool Pool, and returns when that accepts writes.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
@@ -121,8 +120,8 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err := c.writeConfig(); err != nil {
 		return nil, fmt.Errorf("configure Ceph: %w", err)
 	}
-	if _, err := c.RunScript(ctx, o.Monitor, startMonitorScript, c.FSID, o.Address, strconv.Itoa(len(o.OSDs)-1)); err != nil {
-		return nil, fmt.Errorf("start Ceph's monitor: %w", err)
+	if err := c.createMonitors(ctx); err != nil {
+		return nil, fmt.Errorf("start Ceph's monitors: %w", err)
 	}
 	var daemons errgroup.Group
 	for id := range o.OSDs {

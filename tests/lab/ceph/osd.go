@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"headroom/tests/lab"
 )
 
 const createOSDScript = `ceph osd create "$2" "$1"
@@ -30,8 +32,12 @@ func (c *Cluster) StartOSD(ctx context.Context, id int) error {
 
 // StopOSD shuts an OSD down, and waits until it has exited.
 func (c *Cluster) StopOSD(ctx context.Context, id int) error {
-	const script = `pid=$(cat "osd.$1.pid"); kill "$pid"; while [ -e "/proc/$pid/exe" ]; do sleep 0.1; done`
-	_, err := c.RunScript(ctx, c.options.OSDs[id], script, strconv.Itoa(id))
+	return c.stopDaemon(ctx, c.options.OSDs[id], fmt.Sprint("osd.", id))
+}
+
+func (c *Cluster) stopDaemon(ctx context.Context, h *lab.Host, name string) error {
+	const script = `pid=$(cat "$1.pid"); kill "$pid"; while [ -e "/proc/$pid/exe" ]; do sleep 0.1; done`
+	_, err := c.RunScript(ctx, h, script, name)
 	return err
 }
 

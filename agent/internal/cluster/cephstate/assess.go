@@ -54,10 +54,10 @@ func (q *Question) Assess(ctx context.Context) (a Assessment, _ error) {
 	}
 
 	failed := status.dropRetired(unresponsive)
-	planned := stop{Question: q, status: &status, own: own, absent: failed, retired: omit(unresponsive, failed)}
+	planned := stop{Question: q, status: &status, own: own, absent: failed, retired: omit(unresponsive, failed), remaining: omit(responsive, own)}
 	planned.isRecovering = status.isRecovering() || status.isRaised(osdDownCheck) && len(selectService(responsive, OSD)) > status.OSDs.Up
 	for _, host := range q.Leaving {
-		leaving := filter(omit(responsive, own), host.runs)
+		leaving := filter(planned.remaining, host.runs)
 		if len(leaving) > 0 {
 			planned.absent = slices.Concat(planned.absent, leaving)
 			a.Leaving = append(a.Leaving, host.Name)

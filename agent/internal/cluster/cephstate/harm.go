@@ -20,6 +20,8 @@ type Harm struct {
 	IsUnproven bool
 	// HasGuests is that of Pool.
 	HasGuests bool
+	// IsStretch is true if a site of a stretch cluster lacks something.
+	IsStretch bool
 }
 
 // stop is a planned stop of the host's own daemons.
@@ -30,7 +32,30 @@ type stop struct {
 	own, absent, retired []Daemon
 	// isRecovering is that of Outage.
 	isRecovering bool
+	// remaining daemons respond on other hosts, including those that are leaving.
+	remaining []Daemon
+	// pools is nil until listPools has succeeded.
+	pools []Pool
 }
+
+func (s *stop) listPools(ctx context.Context) ([]Pool, error) {
+	if !s.status.Manager.IsAvailable {
+		return nil, ErrNoManager
+	}
+	if s.pools != nil {
+		return s.pools, nil
+	}
+
+	pools, err := s.Source.ListPools(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.pools = pools
+	return pools, nil
+}
+
+// isAtRest reports whether all other OSDs run and have their data.
+func (s *stop) isAtRest() bool { return len(newOSDSet(s.absent, s.retired)) == 0 && !s.isRecovering }
 
 // findHarms checks each service even if another one gives no answer.
 func (s *stop) findHarms(ctx context.Context) (all []Harm, firstErr error) {
@@ -46,7 +71,9 @@ func (s *stop) findHarms(ctx context.Context) (all []Harm, firstErr error) {
 			firstErr = cmp.Or(firstErr, err)
 		}
 	}
-	return all, firstErr
+
+	harms, err := s.checkSiteMonitors(ctx)
+	return append(all, harms...), cmp.Or(firstErr, err)
 }
 
 func (s *stop) listOffline(service Service) []Daemon {
@@ -95,10 +122,7 @@ func (s *stop) checkFileSystems(ctx context.Context) (harms []Harm, _ error) {
 // checkPools counts the copies itself, because Ceph 20.2.4 approves unsafe stops, and no version names the pools.
 // Ceph must approve as well, unless a pool explains its refusal.
 func (s *stop) checkPools(ctx context.Context) (harms []Harm, _ error) {
-	if !s.status.Manager.IsAvailable {
-		return nil, ErrNoManager
-	}
-	pools, err := s.Source.ListPools(ctx)
+	pools, err := s.listPools(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -110,11 +134,15 @@ func (s *stop) checkPools(ctx context.Context) (harms []Harm, _ error) {
 	isExplained := false
 	for _, pool := range pools {
 		loss := pool.Placement.PredictLoss(outage)
+		pool.IsEmpty = pool.IsEmpty && s.status.countInAny(unknownState) == 0 // a new manager knows no objects yet
 		if !loss.IsUnknown && (loss.Stopped == 0 || loss.Left >= pool.MinSize) {
+			if harm := s.checkSites(&pool, outage, loss); harm != nil {
+				harms = append(harms, *harm)
+			}
 			continue
 		}
+
 		isExplained = true
-		pool.IsEmpty = pool.IsEmpty && s.status.countInAny(unknownState) == 0 // a new manager knows no objects yet
 		if pool.mayHaveClients() {
 			harms = append(harms, s.describeLoss(&pool, loss))
 		}
@@ -148,8 +176,7 @@ func (s *stop) describeLoss(pool *Pool, loss Loss) Harm {
 		return harm
 	}
 
-	isAtRest := len(newOSDSet(s.absent, s.retired)) == 0 && !s.isRecovering
-	harm.IsInherent = lacksRedundancy || isAtRest
+	harm.IsInherent = lacksRedundancy || s.isAtRest()
 	harm.Reason = fmt.Sprintf("%d of %d copies would be left, and min_size is %d", loss.Left, pool.Size, pool.MinSize)
 	return harm
 }

@@ -75,6 +75,11 @@ func askAndDecode[Reply any](ask func(ceph.Command) ([]byte, error), command cep
 func (k keySource) ReadStatus(ctx context.Context) (status Status, err error) {
 	err = k.runSession(ctx, func(session *ceph.Session) (err error) {
 		status, err = askMonitor[Status](session, "status")
+		if err != nil {
+			return err
+		}
+
+		status.Monitors, err = askMonitor[MonitorMap](session, "mon dump")
 		return err
 	})
 	return status, err

@@ -16,6 +16,8 @@ type osdMap struct {
 		ID int `json:"osd"`
 		Up int `json:"up"`
 	} `json:"osds"`
+	// tree is only read if a pool is stretched.
+	tree osdTree
 }
 
 type poolEntry struct {
@@ -28,6 +30,11 @@ type poolEntry struct {
 		RBD    *struct{} `json:"rbd"`
 		CephFS *struct{} `json:"cephfs"`
 	} `json:"application_metadata"`
+
+	// SiteCount is 0 unless the pool is stretched. SiteKind is a type of CRUSH bucket, and MandatorySite the ID of one.
+	SiteCount     int `json:"peering_crush_bucket_count"`
+	SiteKind      int `json:"peering_crush_bucket_barrier"`
+	MandatorySite int `json:"peering_crush_bucket_mandatory_member"`
 }
 
 // managerDump is the reply to `pg dump` or `pg ls`.
@@ -85,6 +92,9 @@ func (k keySource) ListPools(ctx context.Context) ([]Pool, error) {
 		}
 
 		osds, err = askMonitor[osdMap](session, "osd dump")
+		if err == nil && slices.ContainsFunc(osds.Pools, func(p poolEntry) bool { return p.SiteCount > 0 }) {
+			osds.tree, err = askMonitor[osdTree](session, "osd tree")
+		}
 		return err
 	})
 	return joinPools(&osds, &all), err
@@ -98,7 +108,7 @@ func joinPools(osds *osdMap, dump *managerDump) (pools []Pool) {
 			groups = append(groups, Group{State: unknownState})
 		}
 
-		pool := Pool{Name: entry.Name, Size: entry.Size, MinSize: entry.MinSize, Placement: groups}
+		pool := Pool{Name: entry.Name, Size: entry.Size, MinSize: entry.MinSize, Placement: groups, Stretch: osds.tree.newStretch(&entry)}
 		isReported := !slices.ContainsFunc(groups, func(g Group) bool { return g.isIn(unknownState) })
 		for _, statistics := range dump.Pools {
 			if statistics.ID == entry.ID {

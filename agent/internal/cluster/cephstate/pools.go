@@ -13,6 +13,8 @@ type Pool struct {
 	// IsEmpty and HasGuests are false if they are not known.
 	IsEmpty, HasGuests bool
 	Placement          Placement
+	// Stretch is nil unless the pool is stretched. With a Placement from CrushMap.Place, the monitors' map replaces it.
+	Stretch *Stretch
 }
 
 // managerPools only hold the manager's records of device health.
@@ -52,6 +54,8 @@ type Loss struct {
 // Placement knows where a pool has its copies: exactly (Groups), or by its CRUSH rule (CrushMap.Place).
 type Placement interface {
 	PredictLoss(Outage) Loss
+	// FindLostSite returns a site at which a stretched pool would lack a copy that it needs; empty: there is none.
+	FindLostSite(Outage, Stretch) string
 }
 
 // Group is a placement group.
@@ -87,15 +91,23 @@ func (groups Groups) PredictLoss(outage Outage) (worst Loss) {
 }
 
 func (g *Group) predictLoss(outage Outage) (loss Loss) {
-	isActive := g.isIn("active") && !g.isIn("stale")
 	for _, osd := range g.Acting {
-		id := strconv.Itoa(osd)
-		switch {
-		case outage.Stopping[id]:
+		if outage.Stopping[strconv.Itoa(osd)] {
 			loss.Stopped++
-		case isActive && !outage.Absent[id] && !outage.Retired[id] && slices.Contains(g.Complete, osd):
-			loss.Left++
 		}
 	}
+	loss.Left = len(g.listCopiesLeft(outage))
 	return loss
+}
+
+// listCopiesLeft returns the OSDs that would still serve all objects of the group.
+func (g *Group) listCopiesLeft(outage Outage) []int {
+	if !g.isIn("active") || g.isIn("stale") {
+		return nil
+	}
+
+	return slices.DeleteFunc(slices.Clone(g.Acting), func(osd int) bool {
+		id := strconv.Itoa(osd)
+		return outage.Stopping[id] || outage.Absent[id] || outage.Retired[id] || !slices.Contains(g.Complete, osd)
+	})
 }

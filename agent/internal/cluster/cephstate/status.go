@@ -15,7 +15,9 @@ type Status struct {
 		Checks map[string]healthCheck `json:"checks"`
 	} `json:"health"`
 	Quorum []string `json:"quorum_names"`
-	OSDs   struct {
+	// Monitors is only a summary in Ceph's reply. A Source replaces it with the whole map, as Proxmox VE does.
+	Monitors MonitorMap `json:"monmap"`
+	OSDs     struct {
 		All int `json:"num_osds"`
 		Up  int `json:"num_up_osds"`
 		// ChangedAt is when an OSD last went up or down, in Unix seconds.

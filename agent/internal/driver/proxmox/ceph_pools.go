@@ -48,11 +48,15 @@ func (c cephAPI) ListPools(ctx context.Context) (pools []cephstate.Pool, _ error
 		pools = append(pools, cephstate.Pool{
 			Name: string(entry.Name), Size: int(entry.Size), MinSize: int(entry.MinSize),
 			IsEmpty:   entry.isEmpty(),
-			HasGuests: slices.ContainsFunc(storages, func(s storage) bool { return s.Type == "rbd" && cmp.Or(s.Pool, "rbd") == entry.Name }),
+			HasGuests: slices.ContainsFunc(storages, func(s storage) bool { return s.usesCephPool(entry.Name) }),
 			Placement: crushMap.Place(string(entry.Rule), int(entry.Size)),
 		})
 	}
 	return pools, nil
+}
+
+func (s *storage) usesCephPool(name word) bool {
+	return s.Type == "rbd" && (cmp.Or(s.Pool, "rbd") == name || s.DataPool != "" && s.DataPool == name)
 }
 
 type cephMetadataServer struct {

@@ -16,6 +16,9 @@ type cephAnswers map[string]string
 
 func (a cephAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
 	_, path, isCeph := strings.Cut(r.URL.Path, "/ceph/")
+	if strings.HasSuffix(r.URL.Path, "/json/storage") && a["storage"] != "" {
+		path, isCeph = "storage", true
+	}
 	if !isCeph {
 		return answers{}.RoundTrip(r)
 	}
@@ -87,5 +90,16 @@ func TestOnlyAPoolWithoutDataIsEmpty(t *testing.T) {
 		if err != nil || pools[0].IsEmpty != want {
 			t.Errorf("%s: %+v, %v", fields, pools, err)
 		}
+	}
+}
+
+func TestDataPoolHoldsGuests(t *testing.T) {
+	pools, err := newNode(t, cephAnswers{
+		"crush": `""`, "pool": `[{"pool_name":"ec-metadata"},{"pool_name":"ec-data"},{"pool_name":"scratch"}]`,
+		"storage": `[{"storage":"ec","type":"rbd","pool":"ec-metadata","data-pool":"ec-data"}]`,
+	}).CephSource().ListPools(t.Context())
+
+	if err != nil || !pools[0].HasGuests || !pools[1].HasGuests || pools[2].HasGuests {
+		t.Errorf("%+v, %v", pools, err)
 	}
 }

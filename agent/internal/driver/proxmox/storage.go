@@ -38,6 +38,7 @@ type storage struct {
 	VolumeGroup word            `json:"vgname"`
 	ThinPool    word            `json:"thinpool"`
 	Pool        word            `json:"pool"`
+	DataPool    word            `json:"data-pool"`    // has the data of RBD images, if Pool has only their metadata
 	Directories json.RawMessage `json:"content-dirs"` // by content type
 	Nodes       word            `json:"nodes"`        // empty: all
 	IsDisabled  number          `json:"disable"`

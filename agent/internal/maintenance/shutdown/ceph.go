@@ -88,10 +88,12 @@ func describeMissingAnswer(err error) api.ShutdownObstacle {
 var harmTerms = map[cephstate.Service]struct {
 	kind         finding.Kind
 	noun, remedy string
+	// stretchRemedy replaces remedy if a site lacks something.
+	stretchRemedy string
 }{
-	cephstate.OSD:     {reboot.CephPool, "pool", "give the pool more copies on other hosts"},
-	cephstate.MDS:     {reboot.CephFileSystem, "file system", "add a standby metadata server on another host"},
-	cephstate.Monitor: {reboot.CephMonitors, "", "run monitors on at least three hosts"},
+	cephstate.OSD:     {reboot.CephPool, "pool", "give the pool more copies on other hosts", "place the pool's copies on two hosts of each site"},
+	cephstate.MDS:     {reboot.CephFileSystem, "file system", "add a standby metadata server on another host", ""},
+	cephstate.Monitor: {reboot.CephMonitors, "", "run monitors on at least three hosts", "run monitors on two hosts of each site"},
 }
 
 func describeHarm(harm cephstate.Harm, found *cephstate.Assessment) api.ShutdownObstacle {
@@ -111,6 +113,9 @@ func describeHarm(harm cephstate.Harm, found *cephstate.Assessment) api.Shutdown
 
 	if !harm.IsInherent {
 		return describeOutage(path.Join(string(harm.Service), harm.Subject), text, found)
+	}
+	if harm.IsStretch {
+		terms.remedy = terms.stretchRemedy
 	}
 	obstacle := newStorageObstacle(finding.NewID(terms.kind, harm.Subject), api.ShutdownHarmful, text, terms.remedy)
 	if harm.Subject != "" && !harm.HasGuests {
