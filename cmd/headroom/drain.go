@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
+	"headroom/internal/rebootcheck"
 	"headroom/internal/rolling"
 )
 
@@ -67,6 +68,7 @@ or after --timeout. Unless you give that flag, only time without progress counts
 Empty means that no guest runs, and with --offline that none is left. Guests that the drain
 does not move are listed with what to do about them.
 
+The output says whether the host may be rebooted, as ` + "`headroom status`" + ` does later.
 With --wait it also waits for tasks on guests and their disks, such as a backup or a restore.
 The exit code is 5 if a reboot of the empty host would do harm: HA needs its vote, Ceph needs
 its daemons or does not answer, or clients are connected to storage that it serves. If only
@@ -127,7 +129,10 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	if d.Warning != "" {
 		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
 	}
-	if !c.wait || !d.Quorum.IsHarmless { // else the verdict says the same
+	if err == nil && !c.wait {
+		addObstacles(cmd.Context(), c.useClient(), &d)
+	}
+	if d.Shutdown == nil && (!c.wait || !d.Quorum.IsHarmless) { // else the verdict says the same
 		writeNotes(c.errOut, d.Quorum.Explain())
 	}
 	c.handover = handoverCheck{client: c.useClient(), request: c.request}
@@ -145,15 +150,24 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
-	return c.printResult(d, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, drainSummary(d, c.findTarget()))
-		for _, line := range append(describeOtherGuests(d.Others), c.handover.result.Explain()...) {
-			cli.WriteRow(w, line)
-		}
-		if d.Advice != "" {
-			cli.WriteRow(w, d.Advice)
-		}
-	})
+	return c.printResult(d, func(w *tabwriter.Writer) { c.writeState(w, &d) })
+}
+
+func (c *drainCmd) writeState(w *tabwriter.Writer, d *api.Drain) {
+	cli.WriteRow(w, drainSummary(*d, c.findTarget()))
+	switch host := c.findTarget().String(); {
+	case !rebootcheck.IsDue(d):
+	case c.wait: // checkReboot has printed the warnings
+		cli.WriteRow(w, rebootcheck.JudgeWith(d, c.overrides).Describe(host))
+	default: // the overrides need --wait
+		verdict := rebootcheck.Judge(d)
+		writeLines(w, append([]string{verdict.Describe(host)}, verdict.Warnings...))
+	}
+
+	writeLines(w, append(describeOtherGuests(d.Others), c.handover.result.Explain()...))
+	if d.Advice != "" {
+		cli.WriteRow(w, d.Advice)
+	}
 }
 
 // waitUntilEmpty polls until the host is empty, and prints each change. Progress restarts a timeout that is not fixed.

@@ -8,19 +8,12 @@ import (
 
 	"headroom/agent/api"
 	"headroom/internal/reboot"
+	"headroom/internal/rebootcheck"
 	"headroom/internal/rolling"
 )
 
 // taskPollPause spares the platform and the storage, which the agent asks for each verdict.
 const taskPollPause = 3 * time.Second
-
-// findVerdict substitutes the check of the quorum for the verdict of an older agent.
-func findVerdict(state *api.Drain) api.ShutdownVerdict {
-	if state.Shutdown == nil {
-		return state.Quorum.AsVerdict()
-	}
-	return *state.Shutdown
-}
 
 // noteBaseline limits --ignore-quorum and --ignore-storage to the obstacles that exist before the drain.
 func (c *drainCmd) noteBaseline(ctx context.Context) error {
@@ -29,14 +22,14 @@ func (c *drainCmd) noteBaseline(ctx context.Context) error {
 	}
 
 	state, err := c.useClient().CheckShutdown(ctx)
-	c.overrides.Baseline.Add(findVerdict(&state))
+	c.overrides.Baseline.Add(rebootcheck.FindObstacles(&state))
 	return err
 }
 
 // describeTasks names the tasks that keep the emptied host online; empty: there are none.
 func (c *drainCmd) describeTasks(state *api.Drain) string {
 	var tasks []string
-	for _, o := range findVerdict(state).Obstacles {
+	for _, o := range rebootcheck.FindObstacles(state).Obstacles {
 		if o.ID.Kind() == reboot.Task && !c.overrides.Covers(o) {
 			tasks = append(tasks, o.String())
 		}
@@ -59,29 +52,40 @@ func (c *drainCmd) pauseForTasks(ctx context.Context, log *drainLog, state *api.
 	return true
 }
 
-// checkReboot fails if an obstacle forbids the reboot of the emptied host, and warns of all others.
+// checkReboot fails if an obstacle forbids the reboot of the emptied host. What the agent has no means to check does not fail.
 func (c *drainCmd) checkReboot(state *api.Drain) error {
-	if state.Shutdown == nil {
-		writeNotes(c.errOut, []string{"Warning: the agent is too old to check the storage that its host may serve."})
-	}
-
-	var refusals []string
-	var tolerated api.ShutdownVerdict
-	for _, o := range findVerdict(state).Obstacles {
-		switch {
-		case c.overrides.Covers(o):
-		case o.ForbidsShutdown():
-			refusals = append(refusals, c.overrides.DescribeRefusal(o))
-		default:
-			tolerated.Obstacles = append(tolerated.Obstacles, o)
-		}
-	}
-
-	writeNotes(c.errOut, tolerated.Explain())
-	if len(refusals) > 0 {
-		return fmt.Errorf("%w: %s is drained, but must not go offline: %s", api.ErrConflict, c.findTarget(), strings.Join(refusals, "; "))
+	verdict := rebootcheck.JudgeWith(state, c.overrides)
+	writeNotes(c.errOut, verdict.Warnings)
+	if len(verdict.Refusals) > 0 {
+		return fmt.Errorf("%w: %s", api.ErrConflict, verdict.Describe(c.findTarget().String()))
 	}
 	return nil
+}
+
+// addObstacles checks a drained host that seems empty. It keeps the rest of the state.
+func addObstacles(ctx context.Context, client *api.Client, state *api.Drain) {
+	if !rebootcheck.IsDue(state) || !state.Done() {
+		return
+	}
+
+	warning := state.Warning // only the reply to the request has it
+	checked := rebootcheck.Ask(ctx, client)
+	if checked.Known {
+		*state = checked
+	}
+	state.Shutdown, state.Warning = checked.Shutdown, warning
+	if checked.Shutdown == nil && !checked.Known { // an older agent could not confirm that the host is empty
+		state.Known = false
+	}
+}
+
+// askStatus returns the status, with the obstacles to the reboot of a drained host.
+func askStatus(client *api.Client, ctx context.Context) (api.Status, error) {
+	status, err := client.Status(ctx)
+	if err == nil {
+		addObstacles(ctx, client, &status.Drain)
+	}
+	return status, err
 }
 
 // applyOverrides returns a dry run without the accepted obstacles, and with the flag that accepts each of the others.

@@ -22,6 +22,9 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 	if err == nil {
 		err = c.printResult(plan, func(w *tabwriter.Writer) { c.writePlan(w, &plan, r) })
 	}
+	if err == nil && !c.leavesToHA && !plan.Fits && plan.HA != nil && plan.HA.Fits {
+		cli.WriteRow(c.errOut, "With --leave-to-ha, the drain succeeds once only those guests are left that HA's maintenance mode moves.")
+	}
 	fits := plan.Fits
 	if c.leavesToHA && plan.HA != nil {
 		fits = plan.HA.Fits

@@ -25,7 +25,11 @@ func TestOperatorCordonsDrainsAndReturns(t *testing.T) {
 	playSteps(t, []operatorStep{
 		{"uncordon --on hv2", cli.ExitOK, "hv2 is not cordoned"},
 		{"drain --on hv1 --dry-run", cli.ExitOK, "web1 hv2"},
+		{"drain --on hv1", cli.ExitOK, "do not reboot hv1: it is not empty yet"},
 		{"drain --on hv1 --wait", cli.ExitOK, "drained and empty"},
+		{"drain --on hv1", cli.ExitOK, "hv1 may be rebooted"},
+		{"status --on hv1", cli.ExitOK, "hv1 may be rebooted"},
+		{"status", cli.ExitOK, "hv1 may be rebooted"},
 		{"undrain --on hv1 --return", cli.ExitOK, "web1 hv2 returned"},
 	})
 }

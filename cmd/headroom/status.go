@@ -14,6 +14,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/rebootcheck"
 	"headroom/internal/storagetext"
 )
 
@@ -34,16 +35,16 @@ capacity of each resource, with the source of that capacity, and the space in ea
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.isRoaming() {
-				return showAllHosts(cmd.Context(), c.env, (*api.Client).Status, clusterStatusTable)
+				return showAllHosts(cmd.Context(), c.env, askStatus, clusterStatusTable)
 			}
-			return showHosts(cmd.Context(), c.env, (*api.Client).Status, c.writeStatus)
+			return showHosts(cmd.Context(), c.env, askStatus, c.writeStatus)
 		},
 	}
 }
 
 func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 	var worst *api.Status
-	var maintenance, lowered []string
+	var maintenance, lowered, reboots []string
 	cli.WriteRow(w, "HOST", "STATE", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
 	for _, r := range results {
 		s := r.Result
@@ -56,6 +57,9 @@ func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 			state = joinNotes(state, "drain planned")
 		}
 		cli.WriteRow(w, r.Host, state, s.Version, display.Seconds(s.UptimeS), s.Mode, display.GuestCell(s.Host.VMs, s.Host.Containers), describePlanning(s))
+		if rebootcheck.IsDue(&s.Drain) {
+			reboots = append(reboots, "Reboot: "+rebootcheck.Judge(&s.Drain).Describe(r.Host))
+		}
 		if s.Rolling != nil && maintenance == nil {
 			maintenance = []string{"", "Maintenance: " + display.DescribeRolling(s.Rolling)}
 		}
@@ -68,6 +72,7 @@ func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 	}
 
 	writeLines(w, lowered)
+	writeLines(w, reboots)
 	writeLines(w, maintenance)
 	if worst != nil {
 		cli.WriteRow(w)
@@ -117,6 +122,7 @@ func (c *statusCmd) writeStatus(w *tabwriter.Writer, s api.Status) {
 		cli.WriteRow(w, "Going to sleep:", drainLine(s.Drain, ""))
 	} else if s.Drain.Draining {
 		cli.WriteRow(w, "Drain:", joinNotes(drainLine(s.Drain, ""), s.Drain.Reason))
+		cli.WriteRow(w, "Reboot:", rebootcheck.Judge(&s.Drain).Describe(s.HostName))
 	}
 	hostRows(w, s.Host)
 	if s.Hypervisor.Connected {

@@ -37,14 +37,17 @@ func (c *Conductor) listProblemKeys(ctx context.Context) (keys []ProblemKey, _ e
 var drainEffects = []string{"n_plus_1_lost", "contention", "rule_broken", "drain_stuck", "approval_waiting", "memory_overcommit_too_low",
 	"storage_space_low", "thin_metadata_low", "replication_broken"}
 
+// isPresent is false for a problem that is no longer found, and only stays listed in case it returns.
+func isPresent(p *api.HealthProblem) bool { return p.NeedsAttention() && p.ClearSince.IsZero() }
+
 // isBlockedBy reports whether a problem keeps the run from going on.
 func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 	switch {
-	case !p.NeedsAttention():
+	case !isPresent(p):
 		return false
 	case p.Severity != api.SeverityWarning:
 		return true
-	case !p.ClearSince.IsZero() || slices.Contains(r.Warnings, keyOf(p)):
+	case slices.Contains(r.Warnings, keyOf(p)):
 		return false
 	case p.Code == "ceph_degraded": // it outlasts a recovery, and the verdict of each host asks Ceph anew
 		return false
@@ -98,8 +101,8 @@ func (c *Conductor) checkCluster(ctx context.Context, current *HostRecord) error
 			return unsettledError{fmt.Errorf("%s is not ready: %s", m.Name, strings.Join(status.NotReady, "; "))}
 		}
 		for _, p := range status.Problems {
-			if p.HostID == m.ID && p.Severity == api.SeverityCritical && p.NeedsAttention() {
-				return describeProblem(&p)
+			if p.HostID == m.ID && p.Severity == api.SeverityCritical && isPresent(&p) {
+				return c.newObstacle(ctx, &p)
 			}
 		}
 		if isCurrent {
@@ -148,7 +151,7 @@ func (c *Conductor) checkHealth(ctx context.Context, hosts []api.Member) error {
 	}
 	for _, p := range health.Problems {
 		if !slices.Contains(c.Skipped, p.Host) && c.record.isBlockedBy(&p) {
-			return describeProblem(&p)
+			return c.newObstacle(ctx, &p)
 		}
 	}
 	for _, m := range hosts {
@@ -157,6 +160,19 @@ func (c *Conductor) checkHealth(ctx context.Context, hosts []api.Member) error {
 		}
 	}
 	return nil
+}
+
+// newObstacle returns an unsettledError if a host answers that gossip or a copy of the cluster's health still calls unreachable.
+func (c *Conductor) newObstacle(ctx context.Context, p *api.HealthProblem) error {
+	obstacle := describeProblem(p)
+	if p.Code != "host_unreachable" {
+		return obstacle
+	}
+
+	if _, err := c.clientOf(p.Host).Status(ctx); err != nil {
+		return obstacle
+	}
+	return unsettledError{obstacle}
 }
 
 // checkHost returns why a host cannot be maintained by this run at all.

@@ -2,6 +2,7 @@ package rolling
 
 import (
 	"testing"
+	"time"
 
 	"headroom/agent/api"
 )
@@ -27,5 +28,17 @@ func TestReturnedGuestWithoutBackupDoesNotBlockTheNextHost(t *testing.T) {
 	record := Record{Hosts: []HostRecord{{Stage: api.StageDone}, {Stage: api.StagePending}}}
 	if record.isBlockedBy(&api.HealthProblem{Code: "backup_lost", Severity: api.SeverityWarning}) {
 		t.Error("the run waits for a warning that its own return has raised")
+	}
+}
+
+func TestCriticalProblemDoesNotBlockWhileItClears(t *testing.T) {
+	problem := &api.HealthProblem{Code: "host_unreachable", Severity: api.SeverityCritical}
+	if !new(Record).isBlockedBy(problem) {
+		t.Error("the run goes on while a host is unreachable")
+	}
+
+	problem.ClearSince = time.Now()
+	if new(Record).isBlockedBy(problem) {
+		t.Error("the run refuses although the host is back")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/api"
 	"headroom/internal/finding"
 	"headroom/internal/reboot"
+	"headroom/internal/rebootcheck"
 )
 
 func (c *Conductor) listOverrides() Overrides {
@@ -79,9 +80,9 @@ func (c *Conductor) listWarnings(plan *api.DrainPlan) (warnings []string) {
 // checkBeforeDrain fails if the host could not go offline even without its guests.
 func (c *Conductor) checkBeforeDrain(ctx context.Context, h *HostRecord, plan *api.DrainPlan) error {
 	if plan.Shutdown == nil {
-		return c.checkOlderAgent(ctx, h, plan.Quorum)
+		return refuseReboot(h, c.checkOlderAgent(ctx, h, plan.Quorum))
 	}
-	return c.enforceVerdict(plan.Shutdown.Without(api.NeededByGuests))
+	return refuseReboot(h, c.enforceVerdict(plan.Shutdown.Without(api.NeededByGuests)))
 }
 
 // checkBeforeUpdate is the last check before the command that may reboot the host.
@@ -91,14 +92,27 @@ func (c *Conductor) checkBeforeUpdate(ctx context.Context, h *HostRecord) error 
 		return err
 	}
 	if state.Shutdown == nil {
-		return c.checkOlderAgent(ctx, h, state.Quorum)
+		return refuseReboot(h, c.checkOlderAgent(ctx, h, state.Quorum))
 	}
 
 	// A repeated update must not forget a daemon that its first attempt has stopped.
 	h.CephDaemons = slices.Concat(h.CephDaemons, state.Shutdown.CephDaemons)
 	slices.Sort(h.CephDaemons)
 	h.CephDaemons = slices.Compact(h.CephDaemons)
-	return c.enforceVerdict(*state.Shutdown)
+	if err := c.enforceVerdict(*state.Shutdown); err != nil {
+		return refuseReboot(h, err)
+	}
+
+	c.report(h.Name, rebootcheck.Verdict{}.Describe("it"))
+	return nil
+}
+
+// refuseReboot puts the result of a check into the words of the other front ends.
+func refuseReboot(h *HostRecord, cause error) error {
+	if cause == nil {
+		return nil
+	}
+	return errors.New(rebootcheck.Verdict{Refusals: []string{cause.Error()}}.Describe(h.Name))
 }
 
 // checkStorageRecovered keeps Options.After from removing noout, and the run from ending, before Ceph has the host back.

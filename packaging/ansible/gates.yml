@@ -22,8 +22,8 @@
       {%- for p in (health_before.stdout | default('{}', true) | from_json).get('problems', []) -%}
         {%- set _ = known.append([p.code, p.get('host_id'), p.get('subject')]) -%}
       {%- endfor -%}
-      {%- for p in answer.get('problems', []) if p.severity != 'info' and 'silence' not in p and p.get('host') not in headroom_skip -%}
-        {%- if p.severity != 'warning' or not ('clear_since' in p or p.code in drain_effects or [p.code, p.get('host_id'), p.get('subject')] in known) -%}
+      {%- for p in answer.get('problems', []) if p.severity != 'info' and 'silence' not in p and 'clear_since' not in p and p.get('host') not in headroom_skip -%}
+        {%- if p.severity != 'warning' or not (p.code in drain_effects or [p.code, p.get('host_id'), p.get('subject')] in known) -%}
           {{ p.code }},
         {%- endif -%}
       {%- endfor -%}

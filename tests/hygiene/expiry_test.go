@@ -23,7 +23,8 @@ var (
 	planningCode  = []string{"planner", "predict"}
 	balancingCode = slices.Concat(planningCode, []string{"agent/vms", "agent/internal/advice", "agent/internal/resource"})
 	migratingCode = []string{"planner/negotiate", "agent/migration", "agent/hypervisor", "agent/tunnel", "agent/internal/driver/libvirt"}
-	rebootCode    = []string{"internal/reboot", "agent/internal/sharedstorage"}
+	rebootCode    = []string{"internal/reboot", "internal/rebootcheck", "agent/internal/sharedstorage", "agent/internal/cluster/cephstate",
+		"agent/internal/maintenance/shutdown"}
 )
 
 // measuredCode has the directories that decide each page's figures.

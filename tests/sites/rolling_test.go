@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,6 +154,23 @@ func TestRollingMaintenanceWaitsForTheClusterToSettle(t *testing.T) {
 		o.rig.upAt[s.Hosts[2]] = time.Now().Add(5 * time.Second)
 		o.expectRun("{hv1 done}", 1, func(c *rolling.Conductor) { c.Hosts = []string{"hv1"} })
 	})
+}
+
+// The problem host_unreachable stays listed for a while after the host is back.
+func TestRollingMaintenanceBeginsSoonAfterACrash(t *testing.T) {
+	for _, pause := range []time.Duration{5 * time.Second, 20 * time.Second} {
+		runRolling(t, func(s *Site, o *RollingOperator) {
+			s.Hosts[2].KillAgent()
+			s.Pass(5 * time.Minute)
+			s.Hosts[2].StartAgent()
+			s.Pass(pause)
+
+			if codes := s.Hosts[0].listProblemCodes(); !slices.Contains(codes, "host_unreachable") {
+				t.Errorf("after %s, the problem is no longer listed: %v", pause, codes)
+			}
+			o.expectRun("{hv1 done}", 1, func(c *rolling.Conductor) { c.Hosts = []string{"hv1"} })
+		})
+	}
 }
 
 func TestRollingDryRunAndDrainNameTheQuorum(t *testing.T) {

@@ -164,6 +164,7 @@ func (s *Server) runAction(w http.ResponseWriter, r *http.Request) {
 	s.clusters.forget()
 	s.capacity.forget()
 	s.plans.forgetPlan()
+	s.drains.forget()
 	s.shown.forget()
 	http.Redirect(w, r, p.findNextPage(), http.StatusSeeOther)
 }

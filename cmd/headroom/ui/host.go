@@ -13,6 +13,7 @@ import (
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/rebootcheck"
 )
 
 const hostMigrations = 10
@@ -23,6 +24,7 @@ type hostBody struct {
 	Problems   []problemLine
 	Rolling    *api.Rolling
 	Drain      api.Drain
+	Reboot     *rebootcheck.Verdict // nil unless the host is drained
 	Return     historytext.Table
 	Charts     []clusterChart
 	VMs        []vmLine
@@ -65,6 +67,11 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 			body.VMs = append(body.VMs, line)
 		}
 		body.Actions = offerMaintenance(host, reach, target)
+	}
+	if rebootcheck.IsDueFor(&host.ClusterHost) {
+		body.Drain = s.checkDrain(r.Context(), &host.ClusterHost)
+		body.Reboot = new(rebootcheck.Judge(&body.Drain))
+	} else if host.Overview != nil {
 		body.addProgress(r.Context(), s.opts.Client, target.Host)
 	}
 	for _, m := range listMigrationLines(c, reach, now, math.MaxInt) {
@@ -108,7 +115,19 @@ func missesDrainedVM(v *api.Overview) bool {
 	})
 }
 
-// addProgress adds the details of a drain and a return. Hosts do not tell them to each other, so they are left out
+// checkDrain returns the state of a drain, with the obstacles to a reboot. All pages of a host share one check.
+func (s *Server) checkDrain(ctx context.Context, host *api.ClusterHost) api.Drain {
+	if host.Overview == nil {
+		return rebootcheck.NewUnanswered("its agent does not answer", "")
+	}
+
+	state, _ := s.drains.get(ctx, host.ID, func(ctx context.Context) (api.Drain, error) {
+		return rebootcheck.AskHost(ctx, s.opts.Client, host.ID, host.Self), nil
+	})
+	return state
+}
+
+// addProgress adds the details of a return, or of a drain for sleep. Hosts do not tell them to each other, so they are left out
 // unless the host itself answers.
 func (b *hostBody) addProgress(ctx context.Context, client *api.Client, host string) {
 	const timeout = 3 * time.Second

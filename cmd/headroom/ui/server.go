@@ -54,6 +54,7 @@ type Server struct {
 
 	clusters cache[time.Duration, *api.Cluster] // by the length of their history
 	shown    cache[string, page]                // by address
+	drains   cache[string, api.Drain]           // by host ID
 	reports  reportCache
 	capacity capacityCache
 	plans    planState

@@ -34,14 +34,15 @@ type MonitorMap struct {
 
 type monitorEntry struct {
 	Name string `json:"name"`
-	// Location is a text such as "{datacenter=east,rack=r1}".
-	Location string `json:"crush_location"`
+	// Location is a text such as "{datacenter=east,rack=r1}". Another form must not make the whole status unreadable.
+	Location any `json:"crush_location"`
 }
 
 // parseLocation returns the monitor's CRUSH buckets by their type.
 func (e monitorEntry) parseLocation() map[string]string {
+	text, _ := e.Location.(string)
 	buckets := map[string]string{}
-	for pair := range strings.SplitSeq(strings.Trim(e.Location, "{}"), ",") {
+	for pair := range strings.SplitSeq(strings.Trim(text, "{}"), ",") {
 		if kind, name, isPair := strings.Cut(pair, "="); isPair {
 			buckets[kind] = name
 		}

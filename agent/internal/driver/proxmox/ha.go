@@ -160,8 +160,7 @@ func (ha *highAvailability) adviseDrain(node string) string {
 	if len(ha.services) == 0 || ha.closed[node] != "" {
 		return ""
 	}
-	return fmt.Sprintf("HA may still move guests to %s: once `headroom drain --wait --leave-to-ha` has succeeded, run `%s enable %[1]s`",
-		node, maintenanceCommand)
+	return fmt.Sprintf("HA may still move guests to %s: once it is empty, run `%s enable %[1]s`", node, maintenanceCommand)
 }
 
 func (s *service) shouldRun() bool { return s.Wanted == "started" || s.Wanted == "enabled" }
@@ -323,7 +322,8 @@ func (c *cluster) describeOnlyNode(dom *platform.Domain, r *haRule, listed []str
 	case c.ha.closed[c.node] != "":
 		return "HA's maintenance mode is about to move it"
 	}
-	return fmt.Sprintf("%s: once `headroom drain --wait --leave-to-ha` has succeeded, run `%s enable %s`", why, maintenanceCommand, c.node)
+	return fmt.Sprintf("%s: once the other guests have left, and a dry run of the drain does not warn against it, run `%s enable %s`",
+		why, maintenanceCommand, c.node)
 }
 
 func refuseNode(dom *platform.Domain, node, why string) {

@@ -104,6 +104,7 @@ func (s *screen) renderTop() []string {
 		out = append(out, s.wrap(h.Trouble, alarm, 2)...)
 	}
 	out = append(out, s.wrap(h.Action, bold, 2)...)
+	out = append(out, s.renderReboots()...)
 	if s.height >= 16 {
 		out = append(out, s.wrap(h.Detail, ansi.Style{}, 2)...)
 		out = append(out, s.wrap(clustertext.DescribeSleep(hosts, s.now), ansi.Style{}, 1)...)

@@ -49,7 +49,8 @@ type screen struct {
 	onlyHost      string            // whose VMs are listed; empty: those of all
 	chosen        [listCount]string // keys of the chosen lines
 	sortBy        sorting
-	decisions     []api.Decision // of the chosen host
+	decisions     []api.Decision         // of the chosen host
+	reboots       map[string]rebootCheck // by host ID
 	question      *question
 	notice        string
 	// text covers the list if it is not nil.

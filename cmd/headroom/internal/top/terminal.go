@@ -75,7 +75,9 @@ func (t *terminal) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		t.width, t.height = msg.Width, msg.Height
 	case clusterMsg:
 		t.setCluster(msg)
-		return t, tea.Tick(refreshTime, func(time.Time) tea.Msg { return refreshMsg{} })
+		return t, tea.Batch(t.askReboots(), tea.Tick(refreshTime, func(time.Time) tea.Msg { return refreshMsg{} }))
+	case rebootMsg:
+		t.setRebootCheck(msg.hostID, msg.check)
 	case refreshMsg:
 		return t, tea.Batch(t.askCluster, t.askDecisions())
 	case decisionsMsg:
