@@ -1,4 +1,5 @@
-// Package ruletext prepares checked rules for people to read.
+// Package ruletext prepares checked rules for people to read, in `headroom rules`, `doctor`, `health` and the web UI.
+// Begin at JoinAlternatives. It imports only the API's types and the table of kinds.
 package ruletext
 
 import (
