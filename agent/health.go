@@ -48,7 +48,7 @@ func (a *Agent) openHealth() (err error) {
 	if err != nil {
 		return err
 	}
-	checker := &hostChecker{a: a, checkedAt: time.Now()}
+	checker := &hostChecker{a: a, checkedAt: time.Now(), failoverKnownAt: time.Now(), answeredPools: map[string]bool{}}
 	a.health, err = health.Open(health.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log, Publish: a.events.Publish,
 		Interval: interval, LacksData: func() bool { return !a.view.Load().Host.Complete },
@@ -114,7 +114,11 @@ type hostChecker struct {
 	brokenRules findings
 	hungVMs     health.HungVMFinder
 	membership  membershipWatch
-	proposedVM  planner.VMID // of the latest advice or request for approval
+	// answeredPools are the names of those that have answered since the start.
+	answeredPools map[string]bool
+	// failoverKnownAt is when a check last had the result of a survey of N+1.
+	failoverKnownAt time.Time
+	proposedVM      planner.VMID // of the latest advice or request for approval
 }
 
 func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {

@@ -26,12 +26,14 @@ const (
 	// so the verdict is unknown after four. It is a problem only if it outlasts a reboot.
 	unstableDoubtTime   = 90 * time.Second
 	unstableProblemTime = 10 * time.Minute
+	// maxFailoverAge lets two surveys of N+1 fail.
+	maxFailoverAge = 12 * time.Minute
 )
 
 // findBlindSpots returns whatever keeps this host from measuring, planning or acting as configured.
 func (c *hostChecker) findBlindSpots(now *view.View) findings {
 	return slices.Concat(c.findMissingData(now), c.findSuspendedPlanning(now), c.findUnmeasuredGuests(now), findSamplerLimit(now),
-		c.findUnmeasuredPools(), c.findLoweredMode(), c.findLostPrivileges(), c.findBlockedMigrations())
+		c.findUnmeasuredPools(now), c.findLoweredMode(), c.findLostPrivileges(), c.findBlockedMigrations(), c.findUncheckedFailover())
 }
 
 // findMissingData leaves out what findDamage reports.
@@ -110,6 +112,9 @@ func (c *hostChecker) findUnmeasuredGuests(now *view.View) (found findings) {
 			guests, reason = append(guests, vm.Domain.Name), cmp.Or(reason, why)
 		}
 	}
+	for _, name := range now.Stateless {
+		guests, reason = append(guests, name), cmp.Or(reason, "the hypervisor cannot tell whether it runs")
+	}
 	for _, other := range now.OtherGuests {
 		if other.IsHidden {
 			guests, reason = append(guests, other.Name), cmp.Or(reason, other.Advice)
@@ -124,10 +129,7 @@ func (c *hostChecker) findUnmeasuredGuests(now *view.View) (found findings) {
 
 // whyUnmeasured returns "" for a guest that is measured, is not meant to run, or has just started or arrived.
 func whyUnmeasured(vm *vms.VM) string {
-	switch {
-	case vm.Domain.State == platform.NoState:
-		return "the hypervisor does not report its state"
-	case vm.Domain.State != platform.Running || vm.Domain.Incoming || vm.IsStarting:
+	if vm.Domain.State != platform.Running || vm.Domain.Incoming || vm.IsStarting {
 		return ""
 	}
 	return cmp.Or(vm.WhyUnmeasured, vm.WhyUnanswered)
@@ -147,8 +149,9 @@ func findSamplerLimit(now *view.View) (found findings) {
 	return found
 }
 
-// findUnmeasuredPools leaves a host alone whose guests wait for a shared storage. That is a problem of the cluster.
-func (c *hostChecker) findUnmeasuredPools() (found findings) {
+// findUnmeasuredPools leaves out a storage that has never answered and that no guest uses: many sites keep a former one
+// configured. If guests wait for a shared storage, that is a problem of the cluster.
+func (c *hostChecker) findUnmeasuredPools(now *view.View) (found findings) {
 	for _, storage := range c.a.sharedStorage.ListStates() {
 		if storage.Outage != resource.NoOutage {
 			return nil
@@ -156,7 +159,13 @@ func (c *hostChecker) findUnmeasuredPools() (found findings) {
 	}
 
 	for _, pool := range c.a.describeStorage() {
-		if pool.Unknown == api.SpaceNoAnswer {
+		if pool.Unknown != api.SpaceNoAnswer {
+			c.answeredPools[pool.Name] = true
+			continue
+		}
+
+		isUsed := slices.ContainsFunc(now.Host.VMs, func(vm planner.VM) bool { return slices.Contains(vm.Pools, pool.Name) })
+		if isUsed || c.answeredPools[pool.Name] {
 			found.addAbout(health.PoolUnmeasured, pool.Name, "storage "+pool.Name+" is not active, or does not answer")
 		}
 	}
@@ -189,4 +198,18 @@ func (c *hostChecker) findBlockedMigrations() (found findings) {
 		found.add(health.MigrationsBlocked, "no running VM can leave or arrive: "+err.Error())
 	}
 	return found
+}
+
+// findUncheckedFailover keeps the verdict unknown while n_plus_1_lost could not begin. Its causes are problems of their own.
+func (c *hostChecker) findUncheckedFailover() findings {
+	_, isKnown := c.a.failover.CountUnprotected()
+	if isKnown || c.a.opts.Mesh == nil || c.a.config().Planner.WaivesFailover {
+		c.failoverKnownAt = time.Now()
+	}
+
+	if time.Since(c.failoverKnownAt) < maxFailoverAge {
+		return nil
+	}
+	return findings{{Code: health.Code(api.CauseNotChecked), Subject: string(health.FailoverLost), IsPremature: true,
+		Text: "it cannot check whether its guests fit on the other hosts; see `headroom capacity`"}}
 }

@@ -32,6 +32,15 @@ type inventory struct {
 	err, hostErr error
 }
 
+func (inv *inventory) listStateless() (guests []string) {
+	for i := range inv.domains {
+		if inv.domains[i].State == platform.NoState {
+			guests = append(guests, inv.domains[i].Name)
+		}
+	}
+	return guests
+}
+
 const (
 	// inventoryInterval is how often domains are listed if nothing asks for it.
 	inventoryInterval = 5 * time.Second

@@ -25,6 +25,7 @@ func (l *loop) publishView() {
 	list := l.vms.List()
 	l.a.view.Store(&view.View{
 		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list, OtherGuests: l.inventory.info.OtherGuests,
+		Stateless:    l.inventory.listStateless(),
 		SpareVotes:   l.inventory.info.SpareVotes,
 		LacksArbiter: l.inventory.info.LacksArbiter,
 		DrainAdvice:  l.inventory.info.DrainAdvice, ListedAt: l.inventory.at, Resources: l.vms.Resources(),

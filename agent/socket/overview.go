@@ -199,9 +199,9 @@ func (s *Source) listOutgoing() []api.Migration {
 // Cluster asks every host for its Overview, all at the same time.
 func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 	own, health := s.Overview(back), s.Health()
-	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(), Health: health.Verdict, Problems: health.Problems,
+	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(),
 		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", State: own.State, Overview: &own}}}
-	out.Rolling = s.findRolling()
+	out.Health, out.Problems, out.Rolling = health.Verdict, health.Problems, s.findRolling()
 	sleepingHosts := s.Power().Sleepers
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.OverviewTarget(back)) {
 		out.Hosts = append(out.Hosts, newClusterHost(r, sleepingHosts))

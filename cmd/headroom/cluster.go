@@ -65,9 +65,13 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 		if limits := display.SlotLimits(o.Slots); limits != "" {
 			slots += " (limit: " + limits + ")"
 		}
+		contention := display.ContentionCell(o)
+		if h.IsLoadUnknown && o.Contention == nil {
+			contention = "unknown"
+		}
 		cli.WriteRow(w, h.Name, display.GuestCell(o.VMCount, o.ContainerCount),
 			display.DemandCell(o), display.OptionalCores(display.Peak(o)), display.Cores(o.UsableCores),
-			display.MemoryUse(o.MemoryUse), display.ContentionCell(o), slots, o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
+			display.MemoryUse(o.MemoryUse), contention, slots, o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		cli.WriteRow(w)

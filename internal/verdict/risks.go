@@ -209,9 +209,10 @@ func (r *risks) addIncidents(report *api.ClusterReport, a *api.Assessment) {
 	}
 
 	worst := incidents[0]
-	text := fmt.Sprintf("%s on %s lost %.0f %% of its time to contention for %s", worst.Name, worst.Host, 100*worst.Share, worst.Resource)
+	resource := api.RunwayTrend{Resource: worst.Resource}.Name()
+	text := fmt.Sprintf("%s on %s lost %.0f %% of its time to %s contention", worst.Name, worst.Host, 100*worst.Share, resource)
 	if worst.LastedS > 0 {
-		text += ", for " + plural.Count(int(worst.LastedS/60+0.5), "minute")
+		text += " for " + plural.Count(int(worst.LastedS/60+0.5), "minute")
 	}
 	text += "."
 

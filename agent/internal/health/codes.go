@@ -161,7 +161,8 @@ var kinds = map[Code]kind{
 	RunwayShort: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
 		remedy: "run `headroom capacity`: it says what to add, and its flags try other changes"},
 	RunwayUnknown: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 30,
-		remedy: "remove that cause; after a time limit, run `headroom capacity` on a less busy host, or check a given growth with `headroom capacity --growth 20`"},
+		remedy: "remove that cause; after a time limit, run `headroom capacity` on a less busy host, " +
+			"or check a given growth with `headroom capacity --growth 20`"},
 	// Ceph is asked once in two checks. Two results must agree, because placement groups are inactive while they peer.
 	CephDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
 		remedy: "run `ceph health detail`, and take no other Ceph host offline until it has recovered"},

@@ -25,6 +25,8 @@ type View struct {
 	ListedAt time.Time
 	// OtherGuests are the containers, the VMs that the agent may not see, and what is shut off.
 	OtherGuests []platform.OtherGuest
+	// Stateless names the guests whose state the hypervisor cannot tell. They are not among the VMs, although they may run.
+	Stateless []string
 	// DrainAdvice, SpareVotes and LacksArbiter are as in platform.HostInfo.
 	DrainAdvice  string
 	SpareVotes   *int

@@ -32,6 +32,19 @@ func TestHeadline(t *testing.T) {
 		{"a host is in maintenance", func(c *api.Cluster, _ *api.Overview) {
 			c.Hosts[2].Overview, c.Hosts[2].State.Presence = nil, api.PresenceMaintenance
 		}, "All hosts have enough capacity for the forecast demand."},
+		{"planning is suspended", func(_ *api.Cluster, o *api.Overview) {
+			o.NotReady = []string{"this agent responds to its peers too slowly"}
+		},
+			"It is not known whether all hosts have enough capacity."},
+		{"a pause", func(c *api.Cluster, o *api.Overview) { c.Pause.Paused, o.NotReady = true, []string{"paused"} },
+			"All hosts have enough capacity for the forecast demand."},
+		{"a guest is not measured", func(_ *api.Cluster, o *api.Overview) { o.VMs = []api.OverviewVM{{Name: "db1", State: "running"}} },
+			"It is not known whether all hosts have enough capacity."},
+		{"a guest has just started", func(_ *api.Cluster, o *api.Overview) { o.VMs = []api.OverviewVM{{State: "running", IsStarting: true}} },
+			"All hosts have enough capacity for the forecast demand."},
+		{"a host is silent, and another is blind", func(c *api.Cluster, o *api.Overview) {
+			c.Hosts[2].Overview, o.VMs = nil, []api.OverviewVM{{Name: "db1", State: "running"}}
+		}, "hv3 is unreachable. hv2 does not measure db1."},
 		{"a warning", func(c *api.Cluster, _ *api.Overview) {
 			c.Problems = []api.HealthProblem{{Severity: api.SeverityWarning, Text: "N+1 is not met"}}
 		}, "N+1 is not met."},

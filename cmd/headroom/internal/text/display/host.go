@@ -49,6 +49,8 @@ type Host struct {
 	// Concern and State are those of the first note. Without one, State says how long the host stays calm.
 	Concern Concern
 	State   string
+	// IsLoadUnknown is true if the verdict on its capacity has an unknown cause.
+	IsLoadUnknown bool
 	// Absence says why there is no Overview.
 	Absence string
 }
@@ -70,7 +72,7 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 			h.Notes, h.Absence = []Note{{Unreachable, "unreachable", h.Problem}}, h.Problem
 		default:
 			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v, h.HostState()))
-			h.Notes = append(h.Notes, describeBlindSpot(capacity, &h)...)
+			h.addBlindSpots(capacity)
 		}
 		if len(h.Notes) == 0 {
 			h.State = "OK " + CalmUntil(h.Overview, now)
@@ -82,15 +84,19 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 	return out
 }
 
-// describeBlindSpot keeps a host from being called OK while the verdict on its capacity is unknown.
-func describeBlindSpot(capacity api.Verdict, h *Host) []Note {
+// addBlindSpots keeps a host from being called OK while the verdict on its capacity is unknown.
+func (h *Host) addBlindSpots(capacity api.Verdict) {
 	for _, c := range capacity.ListUnknowns() {
-		isNoted := c.Code == api.CausePlanningSuspended && len(h.Overview.NotReady) > 0
-		if (c.Host == h.Name || c.Host == "") && !isNoted {
-			return []Note{{Noted, "load unknown", strings.TrimSuffix(strings.TrimPrefix(c.Text, h.Name+": "), ".")}}
+		if c.Host != h.Name && c.Host != "" {
+			continue
+		}
+
+		h.IsLoadUnknown = true
+		if c.Code != api.CausePlanningSuspended || len(h.Overview.NotReady) == 0 { // that has its note
+			h.Notes = append(h.Notes, Note{Noted, "load unknown", strings.TrimSuffix(strings.TrimPrefix(c.Text, h.Name+": "), ".")})
+			return
 		}
 	}
-	return nil
 }
 
 // describeOutage is short enough for a narrow chart.

@@ -74,19 +74,21 @@ func (w riskWriter) findProblem(c api.VerdictCause) (api.HealthProblem, bool) {
 }
 
 func (w riskWriter) describeFaults(faults []api.VerdictCause) []string {
-	var problems, storages, others []string
+	var problems, failover, storages, others []string
 	for _, c := range faults {
 		p, isProblem := w.findProblem(c)
 		switch {
 		case isProblem:
 			problems = append(problems, fmt.Sprintf("Open problem (%s): %s.", p.Severity, display.DescribeProblem(p)))
+		case c.Code == api.CauseFailoverLost:
+			failover = append(failover, c.Text)
 		case c.Code == api.CauseStorageSpaceLow || c.Code == api.CauseStorageUnmeasured:
 			storages = append(storages, c.Text)
 		default:
 			others = append(others, w.describeFault(c))
 		}
 	}
-	return slices.Concat(limitLines(problems, maxProblemLines, "Further open problems"),
+	return slices.Concat(limitLines(problems, maxProblemLines, "Further open problems"), failover,
 		limitLines(storages, maxStorageLines, "Further storage problems"), others)
 }
 
