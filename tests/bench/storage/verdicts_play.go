@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"headroom/agent/api"
 	"headroom/tests/cephsite"
 	"headroom/tests/cluster"
 	"headroom/tests/lab/ceph"
@@ -128,13 +129,33 @@ func (p *layoutPlay) causeTrouble(ctx context.Context) (err error) {
 		err = errors.Join(err, p.stopOSD(ctx, host))
 	}
 	for _, host := range p.downMonitors {
-		err = errors.Join(err, p.stopMonitor(ctx, host), cephsite.Sleep(ctx, electionTime))
+		err = errors.Join(err, p.stopMonitor(ctx, host), cephsite.Sleep(ctx, electionTime), p.awaitAnsweringStorage(ctx))
 	}
 
 	if p.lacksManager {
 		return errors.Join(err, p.site.Ceph.SignalDaemon(ceph.Manager, syscall.SIGKILL))
 	}
 	return err
+}
+
+// awaitAnsweringStorage waits until the agents have seen the end of a hang, such as that of an election. Until then
+// `maintain` rightly refuses.
+func (p *layoutPlay) awaitAnsweringStorage(ctx context.Context) error {
+	isHung := func(problem api.HealthProblem) bool {
+		return problem.Code == "storage_hung" && problem.ClearSince.IsZero()
+	}
+	return cephsite.Await(ctx, 2*time.Minute, func() error {
+		for _, n := range p.site.Nodes {
+			status, err := n.Client.Status(ctx)
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(status.Problems, isHung) {
+				return fmt.Errorf("%s still reports storage_hung", n.Host.Name())
+			}
+		}
+		return nil
+	})
 }
 
 func (p *layoutPlay) signalPeer(signal syscall.Signal) error {
