@@ -70,6 +70,9 @@ func (a *Agent) describeCurrent(dom *platform.Domain) planner.VM {
 		ofAgent := listed.ListBlockers().Keep(blocker.Blocker.IsFoundByAgent)
 		vm.SetBlockers(vm.ListBlockers().Add(ofAgent...))
 	}
+	if slices.Contains(host.Outgoing, vm.ID) {
+		vm.AddBlocker(blocker.New(blocker.Migrating, "its current migration"))
+	}
 	return vm
 }
 

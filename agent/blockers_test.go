@@ -125,6 +125,25 @@ func askAboutLeaving(f *fleet, earlier planner.VM) map[string]string {
 	}
 }
 
+func TestDoctorAndMigrateAgreeDuringAMigration(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, _ *fakeManager, _ string) {
+		h0 := f.hosts[0]
+		if doctor, err := h0.Destinations(f.t.Context(), "web"); err != nil || len(doctor.Obstacles)+len(doctor.Blockers) > 0 {
+			t.Errorf("before: %+v, %v", doctor, err)
+		}
+
+		f.startMigration(0, "h1")
+		f.runFor(time.Second)
+
+		doctor, _ := h0.Destinations(f.t.Context(), "web")
+		_, err := h0.Migrate(f.t.Context(), "web", api.MigrateRequest{To: "h2"})
+		if len(doctor.Obstacles) != 1 || !errors.Is(err, api.ErrConflict) || !strings.HasSuffix(err.Error(), doctor.Obstacles[0].Text) {
+			t.Errorf("doctor: %+v; migrate: %v", doctor.Obstacles, err)
+		}
+		f.awaitEnd()
+	})
+}
+
 func TestAgentAddsBlockersOnlyWhereTheyApply(t *testing.T) {
 	running := platform.Domain{ID: "v", Name: "web", State: platform.Running, Migratable: true}
 	if found := newViewAgent("paused").listBlockers(&vms.VM{Domain: running}); len(found) > 0 {

@@ -9,7 +9,8 @@ import (
 )
 
 // describeBlockers returns all blockers of a guest, each with the causes that it stops now.
-func describeBlockers(vm *planner.VM) (described []api.Blocker) {
+func describeBlockers(vm planner.VM) (described []api.Blocker) {
+	vm.SetRestartConsent(false) // only a command gives it
 	stopping := vm.FindBlockers(blocker.AnyMigration)
 
 	for _, b := range vm.ListBlockers() {
@@ -39,7 +40,7 @@ func newBlockerObstacles(blockers blocker.List) []api.Obstacle {
 
 // setBlockers fills in why a guest stays. IsContainer and Mode say what the blockers Container and AdviseOnly do.
 func setBlockers(out *api.VM, vm *planner.VM) {
-	out.Blockers = describeBlockers(vm)
+	out.Blockers = describeBlockers(*vm)
 
 	out.Blocker = vm.FindBlockers(blocker.Manual).KeepLasting().Without(blocker.Container, blocker.AdviseOnly).FormatFirst()
 	if out.Blocker != "" {

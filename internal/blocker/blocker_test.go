@@ -25,6 +25,7 @@ var expectations = map[Code]struct{ stops, lets, lasts string }{
 	Job:           {"manual drain return follow optional", "failover", passing},
 	StorageOutage: {"manual drain return follow optional", "failover", passing},
 	Unconfirmed:   {"manual drain return follow optional", "failover", passing},
+	Migrating:     {"manual drain return follow optional", "failover", passing},
 	Stalled:       {"manual drain return follow optional", "failover", passing},
 	CopyMemory:    {"manual drain return follow optional", "failover", passing},
 	Planned:       {"manual drain return follow optional", "failover", passing},

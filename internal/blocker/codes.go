@@ -18,6 +18,7 @@ const (
 	Arrival       Code = "arrival"        // the time of its last migration is not in its metadata yet
 	Prelaunch     Code = "prelaunch"      // it has a process, but has never run
 	StorageOutage Code = "storage_outage" // QEMU would pause the guest, and then wait for its requests
+	Migrating     Code = "migrating"      // it is leaving already; the planner knows that from Host.Outgoing
 	Unconfirmed   Code = "unconfirmed"    // the destination of a failed migration may still have a copy
 	Stalled       Code = "stalled"        // its aborted migration has not ended
 	CopyMemory    Code = "copy_memory"    // its copy would make more memory resident than the host has free
@@ -71,13 +72,14 @@ var codeTable = map[Code]*codeRow{
 	LocalDisks:    {stops: AnyMigration | Failover, field: fieldLocalDisks},
 	NoGuard:       {stops: unlessManual, field: fieldGuard, remedy: `set migration.guard to "paused"`},
 	Stalled:       {stops: AnyMigration, field: fieldBusy, rank: -1, isFoundByAgent: true, remedy: waitRemedy},
+	Migrating:     {stops: AnyMigration, field: fieldBusy, rank: -1, remedy: "wait until that has ended, or use `headroom migrate VM --cancel`"},
 	Job:           {stops: AnyMigration, field: fieldBusy, remedy: waitRemedy},
 	Monitor:       {stops: unlessManual, field: fieldBusy, isBrief: true, remedy: waitRemedy},
 	Arrival:       {stops: unlessManual, field: fieldBusy, isBrief: true, remedy: waitRemedy},
 	Prelaunch:     {stops: unlessManual, field: fieldBusy, remedy: waitRemedy},
 	StorageOutage: {stops: AnyMigration, field: fieldBusy, isFoundByAgent: true, remedy: "repair the storage that `headroom health` names"},
 	Unconfirmed:   {stops: AnyMigration, field: fieldBusy, isFoundByAgent: true, remedy: waitRemedy},
-	CopyMemory:    {stops: AnyMigration, field: fieldBusy, isFoundByAgent: true, remedy: "free memory on its host, or migrate other VMs first"},
+	CopyMemory:    {stops: AnyMigration, field: fieldBusy, isFoundByAgent: true, remedy: waitRemedy},
 	Planned:       {stops: AnyMigration, field: fieldBusy, remedy: waitRemedy},
 	AdviseOnly:    {stops: Manual | Drain | Return, field: fieldAdviseOnly},
 	Held:          {stops: Optional, field: fieldHeld, remedy: "`headroom migrate` and drains still move it"},

@@ -12,7 +12,8 @@ import (
 
 // derivedFields show a guest's blockers to older peers and to other programs.
 var derivedFields = map[string][]string{
-	"headroom/planner.VM":            {"Unmovable", "CanFailOver", "LacksRestartConsent", "LocalDisks", "Guarded", "Busy", "AdviseOnly", "Held", "FailoverBlocker"},
+	"headroom/planner.VM": {"Unmovable", "CanFailOver", "LacksRestartConsent", "LocalDisks", "Guarded", "Busy",
+		"AdviseOnly", "Held", "FailoverBlocker"},
 	"headroom/agent/platform.Domain": {"Migratable", "MigrationBlocker", "CanFailOver", "LocalDisks", "Job", "AdviseOnly", "Held", "FailoverBlocker"},
 }
 

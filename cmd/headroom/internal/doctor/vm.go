@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"headroom/agent/api"
+	"headroom/internal/blocker"
 )
 
 // CheckDestinations returns a finding for each obstacle of the VM, and for each obstacle at
@@ -65,7 +66,8 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 // warnOfDrainBlockers names what only lets an operator migrate the VM. The other blockers of a drain are among the obstacles.
 func warnOfDrainBlockers(d *api.Destinations) (findings []Finding) {
 	for _, b := range d.Blockers {
-		if !slices.Contains(b.Stops, "drain") || slices.Contains(b.Stops, "manual") {
+		isBrief := blocker.New(blocker.Code(b.Code), b.Text).IsBrief()
+		if isBrief || !slices.Contains(b.Stops, "drain") || slices.Contains(b.Stops, "manual") {
 			continue
 		}
 

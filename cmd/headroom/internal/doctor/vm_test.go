@@ -23,6 +23,11 @@ func TestDoctorOfAVM(t *testing.T) {
 		{"no host is free", api.Destinations{Name: "web", Hosts: []api.Destination{full}}, false, []Finding{
 			newFailure("web", "no other host could take it now", ""),
 			newFailure("h2", "needs memory", "move others"), newFailure("", "lacks a pool", "")}},
+		{"only an operator moves it", api.Destinations{Name: "web", Hosts: []api.Destination{free}, Blockers: []api.Blocker{
+			{Code: "no_guard", Text: "has no guard", Remedy: "set one", Stops: []string{"drain"}},
+			{Code: "monitor", Text: "monitor command", Stops: []string{"drain"}, IsPassing: true}}}, true, []Finding{
+			newOK("web", "may move; 1 of 1 hosts could take it"),
+			newWarning("web", "has no guard, so only `headroom migrate` moves it", "set one"), newOK("h3", "could take it now")}},
 		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}},
 			false, []Finding{
 				newFailure("web", "has a snapshot", ""), newOK("h3", "has capacity for it, once it can migrate")}},
