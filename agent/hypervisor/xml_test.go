@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"headroom/agent/internal/safety/safetytest"
+	"headroom/internal/blocker"
 )
 
 func TestDomainsAreReadFromXML(t *testing.T) {
