@@ -73,6 +73,31 @@ func TestNoVerdictIsOKAfterFiveBlindMinutes(t *testing.T) {
 	}
 }
 
+// A client of release 0.8.0 stops at each warning that begins during its run.
+func TestBlindSpotWaitsForTheEndOfARollingMaintenance(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		hv1, _ := s.addThreeCalmHosts()
+		s.World.SetHung("vm2", true)
+
+		run := api.Rolling{ID: "1", State: api.RollingRunning, Hosts: []api.RollingHost{{Name: "hv1", Stage: api.StageUpdating}}}
+		for range 10 {
+			for _, h := range s.Hosts {
+				if err := h.NewOperatorClient().AnnounceRolling(s.T.Context(), run); err != nil {
+					s.T.Fatal(err)
+				}
+			}
+			time.Sleep(30 * time.Second)
+		}
+
+		if health := Ask[api.Health](hv1, "GET /health", nil); len(health.Problems) > 0 || health.Verdict.State != api.VerdictUnknown {
+			s.T.Errorf("during the run: %+v", health)
+		}
+		if !s.Await(3*time.Minute, func() bool { return slices.Contains(hv1.listProblemCodes(), "guests_unmeasured") }) {
+			s.T.Error("the problem does not begin after the run")
+		}
+	})
+}
+
 func TestChosenStatesLeaveAllVerdictsOK(t *testing.T) {
 	Run(t, "auto", func(s *Site) {
 		hv1, hv2 := s.addThreeCalmHosts()

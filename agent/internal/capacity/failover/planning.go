@@ -127,8 +127,9 @@ func listRefusedVMs(losses []api.Loss) (refused []string) {
 }
 
 // refreshRunway renews the result of LatestRunway.
-func (s *Checker) refreshRunway(ctx context.Context) {
-	found := s.findWatchedRunway(ctx)
+func (s *Checker) refreshRunway(ctx context.Context) { s.noteRunway(s.findWatchedRunway(ctx)) }
+
+func (s *Checker) noteRunway(found *api.Runway) {
 	s.runway.Store(found)
 
 	// A host sleeps only while it is not needed, so the runway is known again before it matters.
