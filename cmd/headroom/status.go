@@ -124,7 +124,7 @@ func (c *statusCmd) writeStatus(w *tabwriter.Writer, s api.Status) {
 		cli.WriteRow(w, "Drain:", joinNotes(drainLine(s.Drain, ""), s.Drain.Reason))
 		cli.WriteRow(w, "Reboot:", rebootcheck.Judge(&s.Drain).Describe(s.HostName))
 	}
-	hostRows(w, s.Host)
+	hostRows(w, s.Host, isBlind(&s))
 	if s.Hypervisor.Connected {
 		cli.WriteRow(w, "Hypervisor:", s.Hypervisor.Driver+" "+s.Hypervisor.URI+", connected")
 	} else {
@@ -229,7 +229,12 @@ func meshRows(w *tabwriter.Writer, m api.MeshStatus) {
 	}
 }
 
-func hostRows(w *tabwriter.Writer, h api.Host) {
+// isBlind reports whether the health check doubts the load that this host measures.
+func isBlind(s *api.Status) bool {
+	return slices.ContainsFunc(api.ListBlindSpots(s.Problems, s.Health), func(c api.VerdictCause) bool { return c.Host == s.HostName || c.Host == "" })
+}
+
+func hostRows(w *tabwriter.Writer, h api.Host, isBlind bool) {
 	if h.CPUCores == 0 { // the agent has just started
 		cli.WriteRow(w, "CPU demand:", "not measured yet")
 		return
@@ -243,7 +248,11 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 	if h.Containers > 0 {
 		cli.WriteRow(w, "Containers:", itoa(h.Containers)+" here")
 	}
-	cli.WriteRow(w, "Forecast:", forecastLine(h))
+	if isBlind && h.Forecast.Ready && h.ContentionInS == nil {
+		cli.WriteRow(w, "Forecast:", "contention unknown; see Health")
+	} else {
+		cli.WriteRow(w, "Forecast:", forecastLine(h))
+	}
 	if h.Avoided != "" {
 		cli.WriteRow(w, "Balancing:", "sends no VMs here: "+h.Avoided+", or until `headroom uncordon`")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/agent"
 	"headroom/agent/api"
 	"headroom/internal/meshtest"
 	"headroom/internal/verdict"
@@ -34,11 +35,21 @@ func (s *Site) addThreeCalmHosts() (hv1, hv2 *Host) {
 	return s.Hosts[0], s.Hosts[1]
 }
 
+// overburdenedNode answers the probes of its peers too slowly.
+type overburdenedNode struct{ *meshtest.Node }
+
+func (overburdenedNode) HealthScore() int { return 3 }
+
 func TestNoVerdictIsOKAfterFiveBlindMinutes(t *testing.T) {
 	for code, cause := range map[string]func(*Site, *Host){
 		"guests_unmeasured": func(s *Site, _ *Host) { s.World.SetHung("vm2", true) },
 		"host_degraded":     func(s *Site, h *Host) { s.World.SetDown(h.Name, true) },
 		"host_unreachable":  func(_ *Site, h *Host) { h.KillAgent() },
+		"planning_suspended": func(_ *Site, h *Host) {
+			h.EditOptions = func(o *agent.Options) { o.Mesh = overburdenedNode{h.node} }
+			h.StopAgent()
+			h.StartAgent()
+		},
 		"host_late": func(s *Site, h *Host) {
 			s.network.Intercept(func(ctx context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
 				if call.To != h.node.Self() {

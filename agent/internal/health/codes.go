@@ -122,7 +122,7 @@ var kinds = map[Code]kind{
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	GuestsUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, mayRecur: true, waitsForMaintenance: true,
-		remedy: "run `headroom doctor` on {host}; `headroom vms --json` there says what is missing of each guest"},
+		remedy: "check whether these guests and their storage respond, and run `headroom doctor` on {host}"},
 	PoolUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 2, mayRecur: true, waitsForMaintenance: true,
 		remedy: "check the storage and its network on {host}; if it is not used there, disable it for that host"},
 	PlanningSuspended: {severity: api.SeverityWarning, beginDelay: 5, endDelay: 4, window: 10, mayRecur: true, waitsForMaintenance: true,

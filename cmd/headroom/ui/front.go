@@ -84,7 +84,7 @@ func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.T
 		body.Actions = offerAction(reach, "Resume migrations…", actions.Resume, actions.Arguments{})
 	}
 	body.Links = newLinks(body.Headline.Choices, reach)
-	body.addFindings(c, reach)
+	body.addFindings(c, hosts, reach)
 	charted := chooseChartedHosts(hosts)
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, charted, chosen, now))
@@ -141,7 +141,7 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 }
 
 // addFindings adds what is wrong, which VMs suffer, and what awaits an operator.
-func (b *clusterBody) addFindings(c *api.Cluster, reach actions.Reach) {
+func (b *clusterBody) addFindings(c *api.Cluster, hosts []display.Host, reach actions.Reach) {
 	alerts := clustertext.ListAlerts(c)
 	b.Problems = listProblemLines(alerts[:min(frontProblems, len(alerts))], reach)
 	b.UnknownHealth = clustertext.DescribeUnknownHealth(c)
@@ -151,9 +151,9 @@ func (b *clusterBody) addFindings(c *api.Cluster, reach actions.Reach) {
 		b.Slowed = append(b.Slowed, newVMLine(vm.Host, vm.OverviewVM))
 	}
 	b.MoreSlowed = len(slowed) - len(b.Slowed)
-	for _, h := range c.Hosts {
+	for _, h := range hosts {
 		v := h.Overview
-		if !h.IsAsleep() && (v == nil || len(v.Resources) == 0 || v.CountGuests() > len(v.ListGuests())) {
+		if !h.IsAsleep() && (v == nil || h.IsLoadUnknown || len(v.Resources) == 0 || v.CountGuests() > len(v.ListGuests())) {
 			b.Unmeasured++
 		}
 		if v != nil && (len(v.Waiting) > 0 || v.Decision != nil && v.Decision.Action == "advise") {

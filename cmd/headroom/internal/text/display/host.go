@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -93,7 +92,7 @@ func (h *Host) addBlindSpots(capacity api.Verdict) {
 
 		h.IsLoadUnknown = true
 		if c.Code != api.CausePlanningSuspended || len(h.Overview.NotReady) == 0 { // that has its note
-			h.Notes = append(h.Notes, Note{Noted, "load unknown", strings.TrimSuffix(strings.TrimPrefix(c.Text, h.Name+": "), ".")})
+			h.Notes = append(h.Notes, Note{Noted, "load unknown", string(c.Code)})
 			return
 		}
 	}

@@ -21,11 +21,11 @@ func DescribeProblem(p api.HealthProblem) string {
 func DescribeHealth(v api.Verdict) (lines []string) {
 	switch v.State {
 	case api.VerdictOK:
-		lines = []string{"OK: no problems found."}
+		lines = []string{"OK: no warnings or critical problems."}
 	case api.VerdictNotOK:
 		lines = []string{"NOT OK: " + Count(len(v.ListFaults()), "problem") + "."}
 	default:
-		lines = []string{"UNKNOWN: no problems found, but the check is incomplete."}
+		lines = []string{"UNKNOWN: no warnings were found, but the check is incomplete."}
 	}
 
 	for _, c := range v.ListUnknowns() {
