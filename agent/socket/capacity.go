@@ -18,9 +18,14 @@ func (s *Source) CapacityIf(ctx context.Context, scenario api.Scenario) (api.Cap
 	return s.addVerdicts(s.failover.CapacityIf(ctx, scenario))
 }
 
-// Capacity checks N+1 and the runway.
-func (s *Source) Capacity(ctx context.Context) (api.Capacity, error) {
-	return s.addVerdicts(s.RoomSource.Capacity(ctx))
+// judgedRooms adds the verdicts to the capacity checks of a RoomSource.
+type judgedRooms struct {
+	api.RoomSource
+	source *Source
+}
+
+func (r judgedRooms) Capacity(ctx context.Context) (api.Capacity, error) {
+	return r.source.addVerdicts(r.RoomSource.Capacity(ctx))
 }
 
 func (s *Source) addVerdicts(c api.Capacity, err error) (api.Capacity, error) {

@@ -179,7 +179,8 @@ func New(o Options) *Source {
 	if o.Mover == nil {
 		o.Mover = o.Manager
 	}
-	s := &Source{opts: o, EventSource: o.Events, RoomSource: o.Rooms}
+	s := &Source{opts: o, EventSource: o.Events}
+	s.RoomSource = judgedRooms{o.Rooms, s}
 	if services := o.Rooms; services != nil {
 		s.hosts = services.Hosts
 		s.failover = services.Failover
