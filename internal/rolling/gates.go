@@ -40,6 +40,14 @@ var drainEffects = []string{"n_plus_1_lost", "contention", "rule_broken", "drain
 // isPresent is false for a problem that is no longer found, and only stays listed in case it returns.
 func isPresent(p *api.HealthProblem) bool { return p.NeedsAttention() && p.ClearSince.IsZero() }
 
+// knewAtStart reports whether the run began with a warning. A replication job migrates with its guest, and keeps its ID.
+func (r *Record) knewAtStart(p *api.HealthProblem) bool {
+	return slices.ContainsFunc(r.Warnings, func(known ProblemKey) bool {
+		isSameJob := p.Code == "replication_broken" && known.Code == p.Code && known.Subject == p.Subject
+		return isSameJob || known == keyOf(p)
+	})
+}
+
 // isBlockedBy reports whether a problem keeps the run from going on.
 func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 	switch {
@@ -47,7 +55,7 @@ func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 		return false
 	case p.Severity != api.SeverityWarning:
 		return true
-	case slices.Contains(r.Warnings, keyOf(p)):
+	case r.knewAtStart(p):
 		return false
 	case p.Code == "ceph_degraded": // it outlasts a recovery, and the verdict of each host asks Ceph anew
 		return false

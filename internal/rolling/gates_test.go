@@ -42,3 +42,14 @@ func TestCriticalProblemDoesNotBlockWhileItClears(t *testing.T) {
 		t.Error("the run refuses although the host is back")
 	}
 }
+
+func TestBrokenReplicationIsNotNewOnAnotherHost(t *testing.T) {
+	record := Record{Warnings: []ProblemKey{{Code: "replication_broken", HostID: "h4", Subject: "100-0"}}}
+
+	for job, wantBlocked := range map[string]bool{"100-0": false, "100-1": true} {
+		problem := &api.HealthProblem{Code: "replication_broken", Severity: api.SeverityWarning, HostID: "h0", Subject: job}
+		if record.isBlockedBy(problem) != wantBlocked {
+			t.Errorf("job %s: isBlockedBy is not %t", job, wantBlocked)
+		}
+	}
+}

@@ -20,10 +20,10 @@
     blocking: >-
       {%- set known = [] -%}
       {%- for p in (health_before.stdout | default('{}', true) | from_json).get('problems', []) -%}
-        {%- set _ = known.append([p.code, p.get('host_id'), p.get('subject')]) -%}
+        {%- set _ = known.append([p.code, p.code == 'replication_broken' or p.get('host_id'), p.get('subject')]) -%}
       {%- endfor -%}
       {%- for p in answer.get('problems', []) if p.severity != 'info' and 'silence' not in p and 'clear_since' not in p and p.get('host') not in headroom_skip -%}
-        {%- if p.severity != 'warning' or not (p.code in drain_effects or [p.code, p.get('host_id'), p.get('subject')] in known) -%}
+        {%- if p.severity != 'warning' or not (p.code in drain_effects or [p.code, p.code == 'replication_broken' or p.get('host_id'), p.get('subject')] in known) -%}
           {{ p.code }},
         {%- endif -%}
       {%- endfor -%}
