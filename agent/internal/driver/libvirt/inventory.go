@@ -179,6 +179,8 @@ type definitions struct {
 	ids     map[string]string // by name
 	// running and shutOff are names. shutOff has those of standby.
 	running, shutOff []string
+	// unreadable has the names of the VMs whose state libvirt has not told since the agent started. They may be running.
+	unreadable []string
 	// withToken has the names of the other VMs that are shut off. They are migrating, or left over from a migration.
 	withToken     []string
 	hasLocalDisks map[string]bool   // by name
@@ -192,11 +194,15 @@ func findDefinitions(domains []platform.Domain, self string) *definitions {
 		out.ids[dom.Name] = dom.ID
 		out.reasons[dom.Name] = dom.Reason
 		out.hasLocalDisks[dom.Name] = dom.LocalDisks != ""
-		if isShutOffHere(dom, self) {
+
+		switch {
+		case isShutOffHere(dom, self):
 			out.standby[dom.ID], out.shutOff = true, append(out.shutOff, dom.Name)
-		} else if dom.State.Live() {
+		case dom.State.Live():
 			out.running = append(out.running, dom.Name)
-		} else {
+		case dom.State == platform.NoState:
+			out.unreadable = append(out.unreadable, dom.Name)
+		default:
 			out.withToken = append(out.withToken, dom.Name)
 		}
 	}

@@ -56,8 +56,9 @@ func (known *definitions) findUnlisted(native map[string]int) (out []platform.Ot
 
 // addOtherGuests takes the listed VMs out of the guests that run, and adds those that are shut off.
 func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []platform.OtherGuest) {
+	listed := slices.Concat(known.running, known.unreadable)
 	for _, g := range running {
-		isListed := slices.ContainsFunc(known.running, func(name string) bool { return strings.HasPrefix(name, g.Name) })
+		isListed := slices.ContainsFunc(listed, func(name string) bool { return strings.HasPrefix(name, g.Name) })
 		switch {
 		case g.Kind == platform.GuestContainer:
 			g.Advice = "stop it or move it with the tool that has started it"
@@ -67,6 +68,10 @@ func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []p
 			g.Advice = "libvirt does not show it to the agent: stop it or move it with the tool that has started it"
 		}
 		out = append(out, g)
+	}
+	for _, name := range known.unreadable {
+		advice := "libvirt cannot describe it: check its storage, and `virsh domstate " + shell.Quote(name) + "`"
+		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestUnseen, Advice: advice})
 	}
 	for _, name := range known.shutOff {
 		advice := "headroom migrate --offline " + shell.Quote(name)

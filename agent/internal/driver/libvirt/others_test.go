@@ -22,6 +22,17 @@ func TestGuestsBesideTheListedVMsAreNamed(t *testing.T) {
 	}
 	const want = "hidden: unseen, a: container, bob's files: shut off, left: shut off"
 	if strings.Join(got, ", ") != want || others[2].Advice != `headroom migrate --offline 'bob'\''s files'` {
-		t.Errorf("%q", others)
+		t.Errorf("%+v", others)
+	}
+}
+
+func TestVMWithoutAStateMayBeRunning(t *testing.T) {
+	known := findDefinitions([]platform.Domain{{ID: "1", Name: "db", State: platform.NoState}}, "self")
+
+	for _, processes := range [][]platform.OtherGuest{nil, {{Name: "db", Kind: platform.GuestUnseen}}} {
+		others := known.addOtherGuests(processes)
+		if len(others) != 1 || !others[0].Runs() || strings.Contains(others[0].Advice, "undefine") {
+			t.Errorf("with the processes %v: %+v", processes, others)
+		}
 	}
 }
