@@ -143,3 +143,5 @@ func (l memberLister) Hosts(ctx context.Context) (hosts []mesh.MemberAddress, _ 
 	}
 	return hosts, err
 }
+
+func (memberLister) WasRevoked(mesh.HostID) bool { return false }

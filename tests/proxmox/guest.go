@@ -17,6 +17,8 @@ type guest struct {
 	isBusy bool
 	// isPaused starts it without running its CPU. So does isFrozen, but the API calls that guest running: a hundred would not fit otherwise.
 	isPaused, isFrozen bool
+	// readsSince is when it began to read steadily from scsi0, and readsUntil when that storage began to hang. Both may be zero.
+	readsSince, readsUntil time.Time
 	// hasIOError is why it is paused.
 	hasIOError bool
 	// memoryMiB beyond the usual is filled, so that a copy has to send it.

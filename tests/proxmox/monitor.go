@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"maps"
 	"time"
 )
@@ -21,7 +22,18 @@ func describeFully(g *guest) object {
 	out["balloon"], out["ballooninfo"] = memory, balloon
 	out["blockstat"] = object{"virtio0": object{"rd_operations": 1, "rd_bytes": 512, "rd_total_time_ns": 90000,
 		"wr_operations": 0, "wr_bytes": 0, "wr_total_time_ns": 0, "flush_total_time_ns": 0, "timed_stats": []object{}, "account_failed": true}}
+	if !g.readsSince.IsZero() {
+		out["blockstat"] = object{"scsi0": g.describeSteadyReads()}
+	}
 	return out
+}
+
+func (g *guest) describeSteadyReads() object {
+	const readsPerSecond, bytesPerRead, nanosecondsPerRead = 50, 1 << 16, 1_000_000
+
+	reads := readsPerSecond * int(cmp.Or(g.readsUntil, time.Now()).Sub(g.readsSince).Seconds())
+	return object{"rd_operations": reads, "rd_bytes": reads * bytesPerRead, "rd_total_time_ns": reads * nanosecondsPerRead,
+		"wr_operations": 0, "wr_bytes": 0, "wr_total_time_ns": 0, "flush_total_time_ns": 0, "timed_stats": []object{}, "account_failed": true}
 }
 
 // monitorState is QEMU's run state. A guest that was started paused for a backup is in prelaunch.

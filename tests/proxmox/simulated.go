@@ -40,6 +40,10 @@ type simulation struct {
 	// operator is connected to the first node that is up.
 	operator *api.Client
 	agentLog io.Writer
+	// editOptions changes the parts of the agents that start from now on, and wrapAPI their way to the API; nil: nothing does.
+	editOptions func(*agent.Options)
+	wrapAPI     func(node string, direct http.RoundTripper) http.RoundTripper
+	network     meshtest.Network
 }
 
 type simulatedNode struct {
@@ -61,13 +65,12 @@ func simulate(t *testing.T, nodes []judge.Node, play func(*simulation)) {
 		s.ctx, s.close = context.WithCancel(context.Background())
 		seesStorage(&s.state)
 		s.rrdAge = 2 * time.Hour // a month would cost more than all the rest
-		var network meshtest.Network
 		for _, n := range nodes {
 			k := &kernel{t: t, root: filepath.Join(s.dir, n.Name), memoryMiB: n.MemoryMiB, processes: map[int]*simulatedProcess{}}
 			k.writeFile("etc/headroom/proxmox.token", token)
 			k.writeSockets()
 			s.nodes = append(s.nodes, n.Name)
-			s.hosts[n.Name] = &simulatedNode{kernel: k, mesh: network.Add(n.Name), stopAgent: func() {}}
+			s.hosts[n.Name] = &simulatedNode{kernel: k, mesh: s.network.Add(n.Name), stopAgent: func() {}}
 		}
 		s.managing.Go(s.runHA)
 		s.managing.Go(s.runKernels)
@@ -118,7 +121,16 @@ func (s *simulation) startAgent(name string) {
 	options := agent.Options{Config: cfg, ID: planner.HostID(n.mesh.Self()), Name: name, Version: "test", Listener: listener,
 		Sampler: n.kernel, Host: n.kernel, Switch: bootedMachine(n.boots), Mesh: n.mesh, Store: &n.store, Journal: &n.journal,
 		Logger: slog.New(slog.NewTextHandler(s.agentLog, nil)).With("node", name), Random: rand.New(rand.NewPCG(1, uint64(name[len(name)-1])))}
-	options.SimulateProxmox(n.kernel.root, directTransport{s.newHandler(name)})
+
+	var transport http.RoundTripper = directTransport{s.newHandler(name)}
+	if s.wrapAPI != nil {
+		transport = s.wrapAPI(name, transport)
+	}
+	options.SimulateProxmox(n.kernel.root, transport)
+	if s.editOptions != nil {
+		s.editOptions(&options)
+	}
+
 	a, err := agent.New(options)
 	if err != nil {
 		s.t.Fatal(err)

@@ -37,6 +37,7 @@ type figures struct {
 	eventFigures
 	alertFigures
 	memoryFigures
+	agreementFigures
 }
 
 var (
@@ -55,6 +56,7 @@ var (
 	pools      = flag.Int("pools", 192, "`number` of storage pools for the part pools")
 	alerted    = flag.Int("alerted", defaultAlertIncidents, "`number` of incidents for the part alerts")
 	allocating = flag.Int("memory", defaultMemorySites, "`number` of sites for the part memory")
+	agreeing   = flag.Int("agreeing", defaultAgreementSites, "`number` of sites for the part agreement")
 	judged     = flag.Int("judged", 20, "`number` of sites for the part verdicts")
 )
 

@@ -26,6 +26,9 @@ var parts = []part{
 	newPart("alerts", func(ctx context.Context, _ *partRun) (alertFigures, error) {
 		return measureAlerts(ctx, *first, *alerted)
 	}),
+	newPart("agreement", func(ctx context.Context, _ *partRun) (agreementFigures, error) {
+		return measureAgreement(ctx, *first, *agreeing)
+	}),
 	newPart("runway", func(ctx context.Context, r *partRun) (runwayFigures, error) {
 		return measureRunway(ctx, &r.page, *first, *growing, *traceDir)
 	}),

@@ -32,6 +32,21 @@ func Run(ctx context.Context, client *api.Client, readOnly bool) error {
 	return nil
 }
 
+// RenderOnce returns the screen that Run shows once all answers have arrived. It lets tests read it without a terminal.
+func RenderOnce(ctx context.Context, client *api.Client, width, height int) string {
+	t := &terminal{ctx: ctx, client: client, screen: screen{width: width, height: height, readOnly: true, isRemote: client.IsRemote()}}
+	t.setCluster(t.askCluster().(clusterMsg))
+
+	for pending := []tea.Cmd{t.askReboots()}; len(pending) > 0 && pending[0] != nil; pending = pending[1:] {
+		msg := pending[0]()
+		if batch, isBatch := msg.(tea.BatchMsg); isBatch {
+			pending = append(pending, batch...)
+		}
+		t.Update(msg)
+	}
+	return t.render()
+}
+
 // terminal joins a screen with the agent and the keyboard.
 type terminal struct {
 	ctx    context.Context // of the whole program, because the library's calls have none
