@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math/bits"
 	"time"
+
+	"headroom/agent/api"
 )
 
 // recurrenceChecks is the longest gap, in checks, after which a problem counts as recurring.
@@ -166,11 +168,18 @@ func (t tracker) listBegun() []Problem {
 	return normalizeProblems(out)
 }
 
-// listHeldBack returns the problems that would have begun if their findings were not premature.
+// doubtFindings is how often a fault that has not begun may be found until the verdict is no longer OK: for about four minutes.
+const doubtFindings = 8
+
+func (p *trackedProblem) raisesDoubt() bool {
+	return p.absent == 0 && bits.OnesCount64(p.found) >= doubtFindings && p.Code.Severity() != api.SeverityInfo
+}
+
+// listHeldBack returns the problems that would have begun if their findings were not premature, and those that soon will.
 func (t tracker) listHeldBack() []Problem {
 	var out []Problem
 	for _, known := range t {
-		if !known.hasBegun && known.hasLasted() {
+		if !known.hasBegun && (known.hasLasted() || known.raisesDoubt()) {
 			out = append(out, known.Problem)
 		}
 	}

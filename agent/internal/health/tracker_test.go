@@ -26,3 +26,20 @@ func TestIntermittentContention(t *testing.T) {
 		}
 	}
 }
+
+func TestLastingFaultIsADoubtBeforeItBegins(t *testing.T) {
+	problems := tracker{}
+	for check := 1; check <= doubtFindings; check++ {
+		problems.applyFindings([]Problem{{Code: Contention}, {Code: VMTiedToHost}})
+
+		doubts := problems.listHeldBack()
+		if isDue := check == doubtFindings; isDue != (len(doubts) > 0) || isDue && (len(doubts) > 1 || doubts[0].Code != Contention) {
+			t.Fatalf("check %d has the doubts %+v", check, doubts)
+		}
+	}
+
+	problems.applyFindings(nil)
+	if doubts := problems.listHeldBack(); len(doubts) > 0 {
+		t.Errorf("a fault that has passed leaves the doubts %+v", doubts)
+	}
+}
