@@ -72,7 +72,7 @@ func (a *Agent) openServices() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, Round: round, View: viewReader{a}, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
 		Notifier: notifier{a}, Logger: a.log, ListOffline: a.listOfflineGuests, Evacuator: evacuator, RequestRound: a.requestRound,
-		ListPeaks: a.failover.ListPeaks, ExplainNoReturn: a.findings.ExplainNoReturn,
+		ListPeaks: a.failover.ListPeaks, ExplainNoReturn: a.findings.ExplainNoReturn, CanSendGuests: a.canSendGuests,
 	})
 	own.Reservations = a.reservations
 	own.Drainer = a.drainer

@@ -20,6 +20,13 @@ import (
 	"headroom/predict"
 )
 
+// canSendGuests is true while the guests are listed and a migration can be recorded. A drain needs no more.
+func (a *Agent) canSendGuests() bool {
+	now := a.view.Load()
+	isListed := now.HasVMs && time.Since(now.ListedAt) <= maxInventoryAge
+	return isListed && a.hostInfo().Unready == "" && a.checkJournal() == nil
+}
+
 // publishView lets other goroutines see what the loop sees now.
 func (l *loop) publishView() {
 	list := l.vms.List()

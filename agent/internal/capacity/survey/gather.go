@@ -25,6 +25,8 @@ type reportRequest struct {
 	room.Query
 	// AcceptsDegraded is ignored by agents of earlier releases.
 	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
+
+	acceptsOwnDegraded bool
 }
 
 func (s *Surveyor) answerReport(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
@@ -40,7 +42,7 @@ func (s *Surveyor) answerReport(_ context.Context, _ mesh.HostID, body []byte) (
 }
 
 func (s *Surveyor) buildOwnReport(q reportRequest) (*room.Sheet, error) {
-	if q.AcceptsDegraded {
+	if q.AcceptsDegraded || q.acceptsOwnDegraded {
 		return s.opts.Own.BuildDegradedReport()
 	}
 	return s.DescribeSelf()
@@ -68,6 +70,11 @@ func (s *Surveyor) Gather(ctx context.Context, peers []hosts.Host, q room.Query)
 // GatherWithDegraded is Gather, but a peer that lacks data reports its last known VMs and takes no others.
 func (s *Surveyor) GatherWithDegraded(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
 	return s.gatherReports(ctx, peers, reportRequest{Query: q, AcceptsDegraded: true})
+}
+
+// GatherFromDegradedHost is Gather, but this host reports its VMs even if it lacks data. Its peers must not lack any.
+func (s *Surveyor) GatherFromDegradedHost(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
+	return s.gatherReports(ctx, peers, reportRequest{Query: q, acceptsOwnDegraded: true})
 }
 
 func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q reportRequest) (Reports, error) {

@@ -42,6 +42,8 @@ type Options struct {
 	Logger       *slog.Logger
 	// ListOffline describes a guest that cannot migrate live, or all of them if id is empty. It queries the platform.
 	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)
+	// CanSendGuests reports whether a drain can go on although the host may lack data, such as samples; nil: it cannot.
+	CanSendGuests func() bool
 	// Evacuator is nil if the platform has no HA manager.
 	Evacuator driver.Evacuator
 	// RequestRound lets the planner continue a drain now.

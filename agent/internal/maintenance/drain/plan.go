@@ -111,7 +111,12 @@ func (p *madePlan) isUnknown(m *room.Move) bool { return p.hasTimedOut && m.To =
 
 // makePlan asks some peers, and packs the VMs of this host.
 func (s *Drainer) makePlan(ctx context.Context, request orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
-	g, err := s.opts.Surveyor.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
+	gather := s.opts.Surveyor.Gather
+	if s.opts.CanSendGuests != nil && s.opts.CanSendGuests() {
+		gather = s.opts.Surveyor.GatherFromDegradedHost
+	}
+
+	g, err := gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
 	}
