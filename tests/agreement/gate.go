@@ -122,16 +122,14 @@ func judgeDryRun(source string, moves []api.DrainMove, err error, guest string) 
 func (j *judge) comparePreviews(host string) {
 	client := j.cluster.Connect(host)
 	plan, errPlan := client.PreviewDrain(j.ctx, drainRequest)
-	plainPlan, errPlain := client.PreviewDrain(j.ctx, api.DrainRequest{})
 	rollingPlan, errRolling := j.newConductor(host).Preview(j.ctx)
 	listed, _ := client.Guests(j.ctx) // without a list, nothing is compared
-	capacity, _ := client.Capacity(j.ctx)
 
 	for _, guest := range j.listGuestsOn(host) {
 		question := fmt.Sprintf("may %s leave %s", guest, host)
 		dryRun, to := judgeDryRun("drain --dry-run", plan.Moves, errPlan, guest)
 		doctor := j.askDoctorWithCordons(guest)
-		if errPlan == nil && !j.site.hasMate(guest) { // only a drain needs measurements of the host
+		if !j.site.hasMate(guest) && !lacksCapacity(plan, guest) {
 			j.compare(question, dryRun, doctor.judgeMove(to))
 		}
 
@@ -146,13 +144,35 @@ func (j *judge) comparePreviews(host string) {
 			}
 		}
 
-		for _, loss := range capacity.Hosts {
-			if loss.Name == host && loss.Drain != nil {
-				plain, _ := judgeDryRun("drain --dry-run", plainPlan.Moves, errPlain, guest)
-				j.compare(question, plain, judgeStaying("capacity", loss.Drain.Staying, guest))
-			}
-		}
 	}
+	j.compareDrainVerdict(host)
+}
+
+// compareDrainVerdict compares `capacity` with a dry run that has no flags.
+func (j *judge) compareDrainVerdict(host string) {
+	client := j.cluster.Connect(host)
+	plan, err := client.PreviewDrain(j.ctx, api.DrainRequest{})
+	capacity, _ := client.Capacity(j.ctx) // an error is no verdict
+
+	i := slices.IndexFunc(capacity.Hosts, func(loss api.Loss) bool { return loss.Name == host && loss.Drain != nil })
+	if i < 0 {
+		return
+	}
+	verdict := capacity.Hosts[i].Drain
+
+	if len(plan.Frozen) == 0 { // `capacity` does not ask whether the drain could begin now
+		dryRun := answer{"drain --dry-run", plan.Fits, fmt.Sprint(err, plan.Moves, plan.Others)}
+		j.compare("can "+host+" be emptied", dryRun, answer{"capacity", verdict.Empties, fmt.Sprint(verdict.Staying)})
+	}
+	for _, move := range plan.Moves {
+		dryRun := answer{"drain --dry-run", move.To != "", move.Reason}
+		j.compare(fmt.Sprintf("may %s leave %s", move.Name, host), dryRun, judgeStaying("capacity", verdict.Staying, move.Name))
+	}
+}
+
+// lacksCapacity reports whether a guest stays because a host would be overloaded, which only `migrate` may risk.
+func lacksCapacity(plan api.DrainPlan, guest string) bool {
+	return slices.ContainsFunc(plan.Moves, func(m api.DrainMove) bool { return m.Name == guest && m.LacksCapacity })
 }
 
 func judgeStaying(source string, staying []api.HomelessVM, guest string) answer {
@@ -269,8 +289,8 @@ func (j *judge) compareReturn(home string, guests []string) {
 		}
 	}
 
-	for _, host := range j.site.listConnectedHosts() {
-		if host != home {
+	for _, host := range j.site.Hosts {
+		if host != home && !j.site.hasFaultOn(host, AgentDead, HostCutOff) {
 			j.require(j.cluster.Connect(host).ApproveReturn(j.ctx, home))
 		}
 	}

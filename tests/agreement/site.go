@@ -16,7 +16,7 @@ const (
 	Proxmox Platform = "mock of Proxmox VE"
 )
 
-// The size of all hosts and guests. Any one host has capacity for all guests of a site, so capacity never decides.
+// The size of all hosts and guests. Any one host has capacity for all guests of a site, so capacity only decides during an Overload.
 const (
 	HostCores, HostGiB   = 16, 128
 	GuestVCPUs, GuestGiB = 2, 2

@@ -94,7 +94,7 @@ func (j *judge) checkAnswers(host string, q question, texts map[string]string) {
 	var first answer
 	for i, place := range q.places {
 		text := texts[place]
-		current := answer{place + " on " + host, q.allClear.MatchString(text), fmt.Sprintf("%.300s", text)}
+		current := answer{place + " on " + host, q.allClear.MatchString(text), fmt.Sprintf("%.600s", text)}
 
 		switch {
 		case hasFault:

@@ -24,6 +24,7 @@ func PlayAgreement(t *testing.T, site *agreement.Site, console agreement.Console
 		c := &agreementCluster{simulation: s}
 		s.buildSite(spec)
 		s.change(func() {
+			s.isTidy = site.IsHealthy() // a report names an inactive storage as a risk
 			for _, guest := range site.Guests {
 				applyTraitAndRules(c.findGuest(guest.Name), guest)
 			}

@@ -103,6 +103,8 @@ type state struct {
 	backupRuns []*backupRun
 	// moreStorages are configurations, such as zfsStorage, besides those that every cluster has.
 	moreStorages []object
+	// isTidy disables the storage old-nas, which is not active.
+	isTidy bool
 	// storageGrowth is theirs in the RRD, in bytes a day.
 	storageGrowth int64
 	// hardware is by node. Only an assessment asks for it.

@@ -58,6 +58,9 @@ func (c *Cluster) describeStorages(node string) []object {
 		{"storage": "local", "type": "dir", "content": "backup,snippets", "active": 1, "enabled": 1, "shared": 0,
 			"avail": 0, "used": storageSize / 20 * 19, "total": storageSize},
 	}
+	if c.isTidy {
+		storages = slices.DeleteFunc(storages, func(s object) bool { return s["active"] == 0 })
+	}
 	for _, s := range c.moreStorages {
 		storages = append(storages, object{"storage": s["storage"], "type": s["type"], "content": "rootdir,images", "active": 1, "enabled": 1,
 			"shared": s["shared"], "avail": 9 << 40, "used": 1 << 40, "total": 10 << 40})
