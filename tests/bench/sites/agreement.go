@@ -7,9 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"testing"
 
 	"headroom/tests/agreement"
 	"headroom/tests/bench/report"
+	"headroom/tests/sites"
 )
 
 const (
@@ -26,10 +28,11 @@ const agreementMethod = "A site has 3 to 5 hosts with three guests each, and rul
 
 // agreementFigures are null if that part was not measured.
 type agreementFigures struct {
-	AgreementSites    *int `json:"agreement_sites"`
-	GateDisagreements *int `json:"gate_disagreements"`
-	BlindOKs          *int `json:"blind_oks"`
-	NeedlessWarnings  *int `json:"needless_warnings"`
+	AgreementSites      *int `json:"agreement_sites"`
+	GateDisagreements   *int `json:"gate_disagreements"`
+	BlindOKs            *int `json:"blind_oks"`
+	NeedlessWarnings    *int `json:"needless_warnings"`
+	HealthyWeekMessages *int `json:"healthy_week_messages"`
 }
 
 // measureAgreement has its own page, which only the default seeds write.
@@ -58,12 +61,33 @@ func measureAgreement(ctx context.Context, first uint64, count int) (agreementFi
 	}
 	page.ShowSection("Random sites", agreementMethod, formatAgreementTable(tallies))
 
+	messages, err := playHealthyWeek(ctx, page)
+	if err != nil {
+		return agreementFigures{}, err
+	}
+
 	wrong := tallies[allSites].wrong
-	f := agreementFigures{&count, new(wrong[agreement.GateDisagreement]), new(wrong[agreement.BlindOK]), new(wrong[agreement.NeedlessWarning])}
+	f := agreementFigures{&count, new(wrong[agreement.GateDisagreement]), new(wrong[agreement.BlindOK]), new(wrong[agreement.NeedlessWarning]), &messages}
 	if first != 1 || count != defaultAgreementSites {
 		return f, nil
 	}
 	return f, page.WriteFile(agreementPage)
+}
+
+func playHealthyWeek(ctx context.Context, page *report.Page) (int, error) {
+	const method = "Three simulated hosts run in mode `auto` with quiet hours, and send to a mock webhook. Each day, one of them gets a guest for " +
+		"the working hours, a pause of an hour, a cordon of three hours, and a drain with five minutes offline."
+
+	var messages []string
+	if err := playEach(ctx, 1, func(t *testing.T, _ int) { messages = sites.PlayHealthyDays(t, 7) }); err != nil {
+		return 0, err
+	}
+	for _, text := range messages {
+		fmt.Fprintln(os.Stderr, "in a healthy week:", text)
+	}
+
+	page.ShowSection("A healthy week", method, fmt.Sprintf("| figure | value |\n| --- | --: |\n| notifications | %d |\n", len(messages)))
+	return len(messages), nil
 }
 
 // playAgreement runs a test of the program, because no other package can import its front ends.
