@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/internal/shell"
 	"headroom/mesh/bounded"
 )
 
@@ -96,14 +97,14 @@ func (id *identity) loadFiles() error {
 	}
 	if err != nil && id.renewedErr != nil {
 		return fmt.Errorf("%w, and %s is no longer valid: %s, or replace it and its key with `headroom cert host --id %s`",
-			id.renewedErr, id.certs[0].cert, adviceToRejoin, id.self)
+			id.renewedErr, id.certs[0].cert, adviceToRejoin, shell.Quote(string(id.self)))
 	}
 	if err != nil {
 		return fmt.Errorf("this host's certificate %s: %w", id.certs[0].cert, err)
 	}
 	if self != id.self {
 		return fmt.Errorf("this host's certificate %s belongs to host %s, but this host is %s: %s, or issue one with `headroom cert host --id %s`",
-			id.certs[0].cert, self, id.self, adviceToRejoin, id.self)
+			id.certs[0].cert, self, id.self, adviceToRejoin, shell.Quote(string(id.self)))
 	}
 	id.cert, id.pool, id.loadedTimes = pair, pool, times
 	return nil

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"headroom/internal/shell"
 )
 
 const (
@@ -237,8 +239,8 @@ func newRefusal(host string) error {
 // currentSurvey asks the hosts, unless that was done a moment ago.
 func (d *OperatorDialer) currentSurvey(ctx context.Context) (survey, error) {
 	if o := d.credentials.Operator; time.Now().After(o.Expires) {
-		return survey{}, fmt.Errorf("%w: that of %s expired on %s; get a new one with `headroom cert operator %[2]s`",
-			ErrOperatorRefused, o.Name, o.Expires.Local().Format(momentLayout))
+		return survey{}, fmt.Errorf("%w: that of %s expired on %s; get a new one with `headroom cert operator %s`",
+			ErrOperatorRefused, o.Name, o.Expires.Local().Format(momentLayout), shell.Quote(o.Name))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

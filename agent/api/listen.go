@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headroom/internal/shell"
 )
 
 // ReadOnlyPath returns the path of the socket that only shows, beside the one at path.
@@ -68,7 +70,7 @@ func setSocketOwner(path, group string) error {
 	g, err := user.LookupGroup(group)
 	if err != nil {
 		return fmt.Errorf("socket group %s: %w; create it with `groupadd --system %s`, "+
-			"add the agent's user to it with `usermod -aG %s headroom`, and restart the agent", group, err, group, group)
+			"add the agent's user to it with `usermod -aG %s headroom`, and restart the agent", group, err, shell.Quote(group), shell.Quote(group))
 	}
 	gid, err := strconv.Atoi(g.Gid)
 	if err != nil {
@@ -76,7 +78,7 @@ func setSocketOwner(path, group string) error {
 	}
 	if err := os.Chown(path, -1, gid); err != nil {
 		return fmt.Errorf("set socket group %s: %w; if the agent's user is not in that group, run `usermod -aG %s headroom`, and restart the agent",
-			group, err, group)
+			group, err, shell.Quote(group))
 	}
 	return nil
 }

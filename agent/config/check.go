@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headroom/agent/redact"
+	"headroom/internal/shell"
 )
 
 // Problem is one thing that is wrong with a configuration.
@@ -441,7 +442,7 @@ func (k *checker) checkSecret(key, path string) {
 	fi, ok := k.checkReadable(key, path)
 	if ok && fi.Mode().Perm()&0o027 != 0 {
 		k.addProblem(key, fmt.Sprintf("%s has mode %04o: others can read or change it", path, fi.Mode().Perm()),
-			fmt.Sprintf("run: chown headroom %s && chmod 0600 %s (and replace the secret if others had access)", path, path))
+			fmt.Sprintf("run: chown headroom %[1]s && chmod 0600 %[1]s (and replace the secret if others had access)", shell.Quote(path)))
 	}
 }
 

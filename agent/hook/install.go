@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"headroom/internal/shell"
 	"headroom/mesh/durable"
 )
 
@@ -170,8 +171,5 @@ if [ ! -x "$headroom" ]; then
 	exit 0
 fi
 exec "$headroom" --socket %s hook run --manual-migrations=%s -- "$@"
-`, marker, shellQuote(p.Program), shellQuote(p.Socket), p.Manual)
+`, marker, shell.Enclose(p.Program), shell.Enclose(p.Socket), p.Manual)
 }
-
-// shellQuote quotes a text for the shell.
-func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -16,9 +16,9 @@ import (
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/support/imagefile"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/shell"
 )
 
 // poolCache remembers the identity of volumes for infoMaxAge.

@@ -12,7 +12,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
-	"headroom/agent/internal/support/shell"
+	"headroom/internal/shell"
 )
 
 // Export is what libvirt knows about a VM, and a live migration does not carry.

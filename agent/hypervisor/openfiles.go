@@ -11,7 +11,7 @@ import (
 
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
-	"headroom/agent/internal/support/shell"
+	"headroom/internal/shell"
 )
 
 // A path in the definition of a running VM only says where the file was when QEMU opened it. So each layer is matched

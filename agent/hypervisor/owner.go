@@ -4,7 +4,7 @@ import (
 	"encoding/xml"
 	"strings"
 
-	"headroom/agent/internal/support/shell"
+	"headroom/internal/shell"
 )
 
 // otherManagers are the programs that run VMs through libvirt and decide themselves

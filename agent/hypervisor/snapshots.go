@@ -12,8 +12,8 @@ import (
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/definition"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 )
 
 // maxSnapshots limits the snapshots of a VM that migrates.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"headroom/agent/internal/safety"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 )
 
 // checkState keeps a VM on this host unless its state is known to survive a migration.

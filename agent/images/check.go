@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"headroom/agent/hypervisor"
+	"headroom/internal/shell"
 	"headroom/planner/negotiate"
 )
 
@@ -30,7 +31,7 @@ func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hyper
 		switch {
 		case errors.Is(err, hypervisor.ErrNoPool):
 			out = append(out, fmt.Sprintf("its disks need a storage pool for the directory %s here: "+
-				"`virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", dir, dir))
+				"`virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", dir, shell.Quote(dir)))
 		case err != nil:
 			out = append(out, fmt.Sprintf("its disks cannot be copied to %s here: %v", dir, err))
 		case free < needed[dir]:

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 	"headroom/planner/negotiate"
 )
 

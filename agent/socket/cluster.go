@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/internal/natural"
+	"headroom/internal/shell"
 	"headroom/planner"
 )
 
@@ -69,7 +70,7 @@ func (s *Source) Offers(q api.Query) (api.List[api.Offer], error) {
 func (s *Source) explainSleep(host string) string {
 	for _, h := range s.Power().Sleepers {
 		if h.Name == host || h.ID == host {
-			return h.Name + " is asleep; `headroom power wake " + h.Name + "` wakes it"
+			return h.Name + " is asleep; `" + shell.FormatWake(h.Name) + "` wakes it"
 		}
 	}
 	return ""

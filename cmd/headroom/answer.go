@@ -11,6 +11,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/shell"
 )
 
 // answerCmd approves or rejects a decision.
@@ -65,7 +66,7 @@ the one in the decision. An unused approval expires after planner.approval_expir
 			return client.Answer(ctx, id, c.approve)
 		})
 		if c.approve && errors.Is(err, api.ErrNotFound) && planIDPattern.MatchString(args[0]) {
-			return fmt.Errorf("%w; for a plan, run `headroom approve --plan %s`", err, args[0])
+			return fmt.Errorf("%w; for a plan, run `headroom approve --plan %s`", err, shell.Quote(args[0]))
 		}
 		if err != nil {
 			return err

@@ -5,11 +5,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"headroom/cmd/headroom/internal/cli"
+	"headroom/internal/shell"
 	"headroom/mesh"
 )
 
@@ -58,5 +58,5 @@ func (e *env) warnOfSecondCA(cmd *cobra.Command, _ []string) {
 		return
 	}
 	cli.WriteRow(e.errOut, "Warning: this creates a second cluster. To add hosts to the existing one, press Ctrl-C, delete ./"+defaultCADir+
-		", and repeat the command with --dir "+shellquote.Join(installed))
+		", and repeat the command with --dir "+shell.Quote(installed))
 }

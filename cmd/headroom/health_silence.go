@@ -15,6 +15,7 @@ import (
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/shell"
 )
 
 // silenceFlags are the flags of `headroom health` that add or remove a silence.
@@ -149,7 +150,8 @@ func (c *healthCmd) warnOfOtherSilences(ctx context.Context, listed []api.Silenc
 	askHealth := func(ctx context.Context, client *api.Client) (api.Health, error) { return client.Health(ctx) }
 	for _, r := range allhosts.AskDirectly(ctx, c.useClient(), live, askHealth) {
 		if r.Err == nil && !slices.Equal(listScopes(r.Value.Silences), listScopes(listed)) {
-			cli.WriteRow(c.out, fmt.Sprintf("The silences of %[1]s differ: see `headroom health --on %[1]s`, and repeat --silence or --unsilence.", r.Name))
+			cli.WriteRow(c.out, fmt.Sprintf("The silences of %s differ: see `headroom health --on %s`, and repeat --silence or --unsilence.",
+				r.Name, shell.Quote(r.Name)))
 		}
 	}
 }

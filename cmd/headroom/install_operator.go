@@ -14,10 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kballard/go-shellquote"
-
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/install"
+	"headroom/internal/shell"
 	"headroom/mesh"
 )
 
@@ -96,7 +95,7 @@ func (c *installCmd) grantAccess(ctx context.Context, cluster install.Cluster, a
 	}
 	out := c.textOutput()
 	cli.WriteRow(out, describeOperator(credentials)+".")
-	cli.WriteRow(out, "Host certificates expire after a year, unless `headroom renew --dir "+shellquote.Join(cluster.Dir)+"` or its timer runs.")
+	cli.WriteRow(out, "Host certificates expire after a year, unless `headroom renew --dir "+shell.Quote(cluster.Dir)+"` or its timer runs.")
 	_, err = mesh.NewOperatorDialer(credentials).Hosts(ctx)
 	switch {
 	case errors.Is(err, mesh.ErrOperatorRefused), errors.Is(err, context.Canceled):
@@ -106,7 +105,7 @@ func (c *installCmd) grantAccess(ctx context.Context, cluster install.Cluster, a
 		return nil
 	}
 	if used, _ := (&env{socket: c.socket}).chooseCredentials(false); used != access.path { // it only fails for flags
-		cli.WriteRow(out, "To select this cluster, run `export HEADROOM_CREDENTIALS="+shellquote.Join(access.path)+"`.")
+		cli.WriteRow(out, "To select this cluster, run `export HEADROOM_CREDENTIALS="+shell.Quote(access.path)+"`.")
 	}
 	cli.WriteRow(out, "Next, try `headroom status` or `headroom ui`.")
 	return nil

@@ -28,6 +28,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/cmd/headroom/internal/install"
+	"headroom/internal/shell"
 	"headroom/mesh"
 	"headroom/mesh/durable"
 	"headroom/mesh/invite"
@@ -147,7 +148,7 @@ func (c *joinCmd) join(ctx context.Context, text string) error {
 		return err
 	}
 	if host.IsSimulated && c.config != config.DefaultPath { // the service is another agent
-		cli.WriteRow(c.out, "This simulated host is configured. Start it with `headroom agent --config "+c.config+"`.")
+		cli.WriteRow(c.out, "This simulated host is configured. Start it with `headroom agent --config "+shell.Quote(c.config)+"`.")
 		return nil
 	}
 	return c.startMember(ctx, len(joined.Join) > 0)

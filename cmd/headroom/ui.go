@@ -14,6 +14,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/ui"
 	"headroom/internal/httpserver"
+	"headroom/internal/shell"
 )
 
 // uiAddress is where the page is if the port is free.
@@ -86,7 +87,8 @@ func (c *uiCmd) serve(ctx context.Context) error {
 	_, port, _ := net.SplitHostPort(l.Addr().String()) // the address of a listener has a port
 	fmt.Fprintf(c.out, "Open this link in a browser. It works once:\n\n  %s%s\n\n", base, path)
 	if !client.IsRemote() {
-		fmt.Fprintf(c.out, "Is your browser on another machine? Then run this there first:\n\n  ssh -L %s:127.0.0.1:%s %s\n\n", port, port, status.HostName)
+		fmt.Fprintf(c.out, "Is your browser on another machine? Then run this there first:\n\n  ssh -L %s:127.0.0.1:%s %s\n\n",
+			port, port, shell.Quote(status.HostName))
 	}
 	fmt.Fprintln(c.out, "Press Ctrl-C to stop.")
 	return serveUntil(ctx, server.Handler(), func(web *http.Server) error { return web.Serve(l) })

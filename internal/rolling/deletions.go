@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/shell"
 )
 
 const (
@@ -49,7 +50,7 @@ func retryDeletions(ctx context.Context, host string, client *api.Client) error 
 	}
 	images = slices.DeleteFunc(images, func(image api.Image) bool { return image.State != "left" })
 	if len(images) > 0 {
-		return fmt.Errorf("%[1]s keeps stale disk images (%[2]d): see `headroom images --on %[1]s`", host, len(images))
+		return fmt.Errorf("%s keeps stale disk images (%d): see `headroom images --on %s`", host, len(images), shell.Quote(host))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/api"
 	"headroom/internal/finding"
 	"headroom/internal/reboot"
+	"headroom/internal/shell"
 )
 
 // ProblemKey identifies a problem of the cluster.
@@ -142,7 +143,7 @@ func describeProblem(p *api.HealthProblem) error {
 }
 
 func describeOtherDrain(host string, d *api.Drain) error {
-	remedy := fmt.Sprintf("end that with `headroom undrain --return --on %[1]s`, or add --skip %[1]s", host)
+	remedy := fmt.Sprintf("end that with `headroom undrain --return --on %[1]s`, or add --skip %[1]s", shell.Quote(host))
 	if strings.HasPrefix(d.Reason, reasonPrefix) {
 		remedy = "continue that run on the machine that began it; or, once its command has ended, " + remedy
 	}
@@ -188,7 +189,7 @@ func (c *Conductor) checkHost(h *HostRecord, status *api.Status) error {
 	d := &status.Drain
 	switch {
 	case c.Reboots && c.IsLocal != nil && c.IsLocal(status):
-		return newStop(Blocked, "%[1]s conducts this run, and must not reboot: use another machine, or add --skip %[1]s", h.Name)
+		return newStop(Blocked, "%s conducts this run, and must not reboot: use another machine, or add --skip %s", h.Name, shell.Quote(h.Name))
 	case d.EmptyBy != nil || d.Draining && !d.ForSleep && !c.record.ownsDrain(d):
 		return newStop(Blocked, "%v", describeOtherDrain(h.Name, d))
 	}

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/kballard/go-shellquote"
-
 	"headroom/agent/api"
 	"headroom/internal/finding"
 	"headroom/internal/reboot"
+	"headroom/internal/shell"
 )
 
 // Baseline has the obstacles that existed when a drain or a run began.
@@ -76,5 +75,5 @@ func AdviseAcceptance(o api.ShutdownObstacle) string {
 	if o.AcceptIf == "" {
 		return ""
 	}
-	return ", or add --accept " + shellquote.Join(string(o.ID)) + " if " + o.AcceptIf
+	return ", or add --accept " + shell.Quote(string(o.ID)) + " if " + o.AcceptIf
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/shell"
 )
 
 // restore ends the run's own drain of a host, and brings its VMs back.
@@ -100,7 +101,7 @@ func (c *Conductor) tidyUp(ctx context.Context) []string {
 	notes := []string{}
 	for i := range c.record.Hosts {
 		h := &c.record.Hosts[i]
-		command := "`headroom undrain --return --on " + h.Name + "`"
+		command := "`headroom undrain --return --on " + shell.Quote(h.Name) + "`"
 		if h.isUnderWay() {
 			notes = append(notes, fmt.Sprintf("%s was skipped while %s, and stays as it is: %s brings its VMs back", h.Name, h.Stage, command))
 			if c.After != nil {

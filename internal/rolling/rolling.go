@@ -16,6 +16,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/internal/finding"
+	"headroom/internal/shell"
 )
 
 // Command is one of the operator's commands, for one host. A nil Command is not run.
@@ -182,9 +183,10 @@ func (e *StopError) Error() string {
 		text = "stopped at " + e.Host + ": " + text
 	}
 	if e.IsDrained {
-		text += fmt.Sprintf("\n%[1]s stays drained. With --skip %[1]s the run goes on without it; with --abort its VMs return, and the run ends.", e.Host)
+		text += fmt.Sprintf("\n%s stays drained. With --skip %s the run goes on without it; with --abort its VMs return, and the run ends.",
+			e.Host, shell.Quote(e.Host))
 	} else if e.Cause == NotRecovered {
-		text += fmt.Sprintf("\nWith --skip %s the run goes on without it.", e.Host)
+		text += fmt.Sprintf("\nWith --skip %s the run goes on without it.", shell.Quote(e.Host))
 	}
 	return text
 }

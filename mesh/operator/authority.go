@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/internal/shell"
 	"headroom/mesh"
 	"headroom/mesh/durable"
 	"headroom/mesh/internal/cadir"
@@ -123,7 +124,7 @@ func newAsleepError(name string) error {
 	if !plainName.MatchString(name) {
 		name = "NAME"
 	}
-	return fmt.Errorf("%w; `headroom power wake %s` wakes it", ErrAsleep, name)
+	return fmt.Errorf("%w; `%s` wakes it", ErrAsleep, shell.FormatWake(name))
 }
 
 // takeOver keeps what another operator has made of the trust.

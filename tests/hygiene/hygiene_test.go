@@ -118,6 +118,9 @@ var importBans = []importBan{
 
 const commandParts = "headroom/cmd/headroom/internal/"
 
+// wording lists the packages that quote commands and format measures. Every folder may import them.
+var wording = []string{"headroom/internal/measure", "headroom/internal/shell"}
+
 // onlyImports lists folders that may import only some packages of this module.
 var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
@@ -126,6 +129,8 @@ var onlyImports = map[string][]string{
 		"headroom/internal/storagetext", "headroom/internal/agentless", "headroom/internal/rulekind", "headroom/internal/ruletext",
 		"headroom/internal/rebootcheck", "headroom/internal/verdict"},
 	"internal/rulekind": {},
+	"internal/measure":  {},
+	"internal/shell":    {},
 	"internal/verdict": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/agentless", "headroom/internal/plural",
 		"headroom/internal/storagetext"},
 	"internal/rolling": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/finding", "headroom/internal/natural",
@@ -167,7 +172,7 @@ func TestImports(t *testing.T) {
 					t.Errorf("%s imports %s: %s", dir, imported, b.why)
 				}
 			}
-			if allowed, ok := onlyImports[dir]; ok && isWithin(imported, module) && !slices.Contains(allowed, imported) {
+			if allowed, ok := onlyImports[dir]; ok && isWithin(imported, module) && !slices.Contains(slices.Concat(allowed, wording), imported) {
 				t.Errorf("%s imports %s; of this module it may import only %v", dir, imported, allowed)
 			}
 			for lib, dirs := range libraryHomes {

@@ -147,7 +147,7 @@ func TestAssessmentNamesWhatIsWrongOrUnknown(t *testing.T) {
 	}{
 		"nothing":              {func(*Cluster) {}, "<nil> [] [] []", true},
 		"unknown token":        {func(c *Cluster) { c.rights = nil }, "rejects the token headroom@pve!agent:", false},
-		"privilege separation": {func(c *Cluster) { c.rights = []string{} }, "--tokens 'headroom@pve!agent' --users 'headroom@pve'", false},
+		"privilege separation": {func(c *Cluster) { c.rights = []string{} }, "--tokens 'headroom@pve!agent' --users headroom@pve", false},
 		"hidden guests":        {withoutRight("VM.Audit"), "lacks VM.Audit on /vms", false},
 		"hidden storages":      {withoutRight("Datastore.Audit"), "lacks Datastore.Audit", false},
 		"hidden bridges":       {withoutRight("SDN.Audit"), "lacks SDN.Audit", true},

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/internal/shell"
 	"headroom/internal/voting"
 	"headroom/planner"
 )
@@ -71,7 +72,7 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	}
 	return api.HealthProblem{Code: string(p.Code), Severity: kind.severity, Host: p.Host, HostID: string(p.HostID), Subject: p.Subject,
 		Since: p.Since, ClearSince: p.ClearSince, Text: p.Text,
-		Remedy: strings.NewReplacer("{host}", host, "{id}", id).Replace(kind.remedy), DisablesHost: kind.disablesHost}
+		Remedy: strings.NewReplacer("{host}", host, "{id}", shell.Quote(id)).Replace(kind.remedy), DisablesHost: kind.disablesHost}
 }
 
 // Render returns a problem from another host with printable texts, and with this host's severity and remedy.

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/names"
+	"headroom/internal/shell"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -46,7 +47,7 @@ func (s *Placer) addSleepingHostTo(ctx context.Context, refusal error, p *placin
 	if isCommand {
 		return fmt.Errorf("%w; there is capacity on %s, which is being woken: try again in a few minutes", refusal, names.ListFew(hosts))
 	}
-	return fmt.Errorf("%w; there is capacity on %s, which is asleep: add --reserve, or run `headroom power wake %s`", refusal, names.ListFew(hosts), hosts[0])
+	return fmt.Errorf("%w; there is capacity on %s, which is asleep: add --reserve, or run `%s`", refusal, names.ListFew(hosts), shell.FormatWake(hosts[0]))
 }
 
 func countUnplaced(all []room.Placement) (n int) {
@@ -66,12 +67,12 @@ func (p *placing) checkSleeping(mustBeSure bool) error {
 			continue
 		}
 		for _, s := range p.sleeping {
-			const text = "%w: %s %s defined on %s, which is asleep: run `headroom power wake %[4]s`, and ask again"
+			const text = "%w: %s %s defined on %s, which is asleep: run `%s`, and ask again"
 			switch {
 			case slices.ContainsFunc(s.ShutOff, func(name string) bool { return strings.EqualFold(name, need.Name) }):
-				return fmt.Errorf(text, api.ErrConflict, need.Name, "is", s.Name)
+				return fmt.Errorf(text, api.ErrConflict, need.Name, "is", s.Name, shell.FormatWake(s.Name))
 			case mustBeSure && len(s.ShutOff) >= hosts.MaxShutOff:
-				return fmt.Errorf(text, api.ErrConflict, need.Name, "may be", s.Name)
+				return fmt.Errorf(text, api.ErrConflict, need.Name, "may be", s.Name, shell.FormatWake(s.Name))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/internal/shell"
 	"headroom/mesh"
 )
 
@@ -27,7 +28,7 @@ func ExplainAbsence(h Host) *MissingError {
 	const consequence = ", and its VMs may still be running; if it is gone permanently, use `headroom revoke`"
 	switch {
 	case h.Presence == api.PresenceAsleep:
-		return &MissingError{Reason: api.MissingAsleep, text: "it is asleep; `headroom power wake " + h.Name + "` wakes it"}
+		return &MissingError{Reason: api.MissingAsleep, text: "it is asleep; `" + shell.FormatWake(h.Name) + "` wakes it"}
 	case h.Presence == api.PresenceWaking:
 		return &MissingError{Reason: api.MissingAsleep, text: "it is asleep, and is being woken"}
 	case h.Presence == api.PresenceMaintenance:

@@ -13,10 +13,10 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver/libvirt/transfer"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
+	"headroom/internal/shell"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )

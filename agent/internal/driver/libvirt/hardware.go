@@ -7,8 +7,8 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/safety"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 	"headroom/planner"
 )
 

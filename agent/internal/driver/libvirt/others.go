@@ -8,8 +8,8 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver/local"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 )
 
 // listOtherGuests returns the guests of this host beside the VMs that ran at the last list.

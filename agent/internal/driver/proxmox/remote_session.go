@@ -19,8 +19,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver/rest"
-	"headroom/agent/internal/support/shell"
 	"headroom/internal/agentless"
+	"headroom/internal/shell"
 )
 
 const (
@@ -173,7 +173,7 @@ func (s *session) explainRefusal(answer rest.Answer) string {
 	case answer.Status == http.StatusUnauthorized:
 		user, _, _ := strings.Cut(s.token, "!")
 		return fmt.Sprintf("%s rejects the token %s: its name or secret is wrong, or it has expired; see `pveum user token list %s`",
-			s.server, s.tokenID(), user)
+			s.server, s.tokenID(), shell.Quote(user))
 	case answer.Status == http.StatusForbidden:
 		return reason + "; " + s.adviseGrant()
 	case answer.Status >= statusNoConnection:

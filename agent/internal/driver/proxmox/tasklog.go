@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/units"
+	"headroom/internal/shell"
 	"headroom/planner"
 )
 
@@ -143,7 +144,7 @@ func (m *Manager) addLog(ctx context.Context, o managed.Request, t *task, place 
 
 // explainFailure names a cloud-init drive that is left on the destination. Its name is fixed, so it blocks each later migration.
 func (l *taskLog) explainFailure(t *task, to string) string {
-	remedy := fmt.Sprintf("unless the VM is on %[1]s, run `pvesm free %[2]s` there", to, l.cloudInit)
+	remedy := fmt.Sprintf("unless the VM is on %[1]s, run `pvesm free %[2]s` there", to, shell.Quote(l.cloudInit))
 	switch {
 	case l.cloudInit != "" && l.isCloudInitTaken:
 		return "an earlier migration has left its cloud-init drive on the destination: " + remedy

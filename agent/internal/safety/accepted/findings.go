@@ -12,9 +12,9 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/support/journalmap"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 	"headroom/internal/finding"
+	"headroom/internal/shell"
 	"headroom/planner"
 )
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"headroom/internal/shell"
 )
 
 // maxPath is the longest path of a unix socket.
@@ -67,7 +69,7 @@ func Share(path string, mode os.FileMode, stateDir string) error {
 		err = os.Chown(path, -1, os.Getegid())
 		if err == nil && qemu.Uid != 0 { // root needs no permission
 			return fmt.Errorf("the agent is not in QEMU's group, so QEMU cannot use its migration sockets: "+
-				"run `usermod -aG %s headroom && systemctl restart headroom`", findGroupName(qemu.Gid))
+				"run `usermod -aG %s headroom && systemctl restart headroom`", shell.Quote(findGroupName(qemu.Gid)))
 		}
 	}
 	if err == nil {

@@ -1,11 +1,11 @@
 package actions
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/shell"
 )
 
 // Command returns the command line with which an operator gives an order. Words in capitals are to be filled in.
@@ -62,11 +62,4 @@ func formatFlag(name, value string) string {
 	return " --" + name + " " + quoteWord(value)
 }
 
-var plainWord = regexp.MustCompile(`^[\w.:/@-]+$`)
-
-func quoteWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(display.Printable(word), "'", `'\''`) + "'"
-}
+func quoteWord(word string) string { return shell.Quote(display.Printable(word)) }

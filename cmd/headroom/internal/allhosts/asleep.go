@@ -3,6 +3,8 @@ package allhosts
 import (
 	"errors"
 	"fmt"
+
+	"headroom/internal/shell"
 )
 
 // ErrAsleep is wrapped by NewAsleepError.
@@ -10,5 +12,5 @@ var ErrAsleep = errors.New("is asleep")
 
 // NewAsleepError says how to wake a host.
 func NewAsleepError(host string) error {
-	return fmt.Errorf("%s %w; `headroom power wake %s` wakes it", host, ErrAsleep, host)
+	return fmt.Errorf("%s %w; `%s` wakes it", host, ErrAsleep, shell.FormatWake(host))
 }

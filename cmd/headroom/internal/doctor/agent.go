@@ -10,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/ruletext"
+	"headroom/internal/shell"
 )
 
 // AgentCheck names the check of whether the agent runs and may move VMs.
@@ -101,7 +102,7 @@ func CheckRules(ctx context.Context, client *api.Client, vm string) (out []Findi
 	}
 	for _, r := range problems {
 		if vm == "" || r.VM == vm {
-			out = append(out, newWarning(check, r.VMName+": "+r.Warning(), "see `headroom rules "+r.VMName+"`"))
+			out = append(out, newWarning(check, r.VMName+": "+r.Warning(), "see `headroom rules "+shell.Quote(r.VMName)+"`"))
 		}
 	}
 	if out == nil && vm == "" {

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kballard/go-shellquote"
 	"github.com/pelletier/go-toml/v2"
 
 	"headroom/agent/config"
+	"headroom/internal/shell"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
 	"headroom/mesh/invite"
@@ -88,7 +88,7 @@ func (c Cluster) checkIdentity(h Host) error {
 		if err != nil || gossip.Addr().IsUnspecified() || slices.Contains(h.addresses, gossip.Addr()) {
 			continue
 		}
-		revoke := "headroom revoke " + shellquote.Join(string(r.ID), "--dir", c.Dir)
+		revoke := "headroom revoke " + shell.Join(string(r.ID), "--dir", c.Dir)
 		switch {
 		case r.ID == h.id && (r.Name != h.name || !h.isMember()):
 			return fmt.Errorf("it has the machine ID of %s at %v: %s. If both are one host, run `%s` first", r.Name, gossip.Addr(), cloneRemedy, revoke)

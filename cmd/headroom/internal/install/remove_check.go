@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/internal/shell"
 )
 
 // askAgentScript prints the agent's status and its stuck migrations, or nothing if the agent does not run.
@@ -60,5 +61,6 @@ func checkSleepingHosts(remaining []api.Member) error {
 	if asleep < 0 || slices.ContainsFunc(remaining, func(m api.Member) bool { return m.HostState().CanAnswer() }) {
 		return nil
 	}
-	return fmt.Errorf("%s is asleep, and no agent would remain to wake it: run `headroom power wake %[1]s`, and name that host too", remaining[asleep].Name)
+	name := remaining[asleep].Name
+	return fmt.Errorf("%s is asleep, and no agent would remain to wake it: run `%s`, and name that host too", name, shell.FormatWake(name))
 }

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kballard/go-shellquote"
+	"headroom/internal/shell"
 )
 
 const (
@@ -174,7 +174,7 @@ func (s *Session) Close() {
 
 // withArguments returns a script that has the arguments as $1, $2 and so on.
 func withArguments(script string, arguments ...string) string {
-	return "set -- " + shellquote.Join(arguments...) + "\n" + script
+	return "set -- " + shell.Join(arguments...) + "\n" + script
 }
 
 // runScript returns the standard output of a script. Its input may be nil.
@@ -203,7 +203,7 @@ func (s *Session) streamScript(ctx context.Context, script string, input io.Read
 	case err != nil && !hasExited:
 		return "", err
 	case hasExited && exit.ExitCode() == sshFailure:
-		return "", fmt.Errorf("ssh has failed: check that `ssh %s` logs in, with a known host key%s", s.target, quoteOutput(messages))
+		return "", fmt.Errorf("ssh has failed: check that `ssh %s` logs in, with a known host key%s", shell.Quote(s.target), quoteOutput(messages))
 	case !stdout.hasBegun:
 		return "", fmt.Errorf("the login does not run commands: check the user, and that the shell's start-up files "+
 			"neither read input nor start another shell%s", quoteOutput(stdout.skipped.String()+messages))

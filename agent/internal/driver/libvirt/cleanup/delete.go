@@ -12,7 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
-	"headroom/agent/internal/support/shell"
+	"headroom/internal/shell"
 )
 
 // candidate is an image of a migration, or the copy of a base image whose deletion is requested.

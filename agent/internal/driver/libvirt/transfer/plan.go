@@ -12,8 +12,8 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 )
 
 // Limits of what another host describes.

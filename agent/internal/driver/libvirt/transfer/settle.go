@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/support/shell"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
+	"headroom/internal/shell"
 	"headroom/mesh/durable"
 	"headroom/planner/negotiate"
 )

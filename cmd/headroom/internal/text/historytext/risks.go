@@ -10,6 +10,7 @@ import (
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/shell"
 	"headroom/internal/verdict"
 )
 
@@ -120,7 +121,7 @@ func (o *Overview) addRiskSteps(faults []api.VerdictCause, w riskWriter) {
 
 		subjects[c.Code] = append(subjects[c.Code], c.Subject)
 		if c.Code == api.CauseIncident {
-			o.addStep(urgentContention, fmt.Sprintf("See why %s was slow with `headroom explain VM --at '%s'`.", c.Subject, display.Minute(c.At)))
+			o.addStep(urgentContention, fmt.Sprintf("See why %s was slow with `headroom explain VM --at %s`.", c.Subject, shell.Quote(display.Minute(c.At))))
 		}
 	}
 

@@ -1,0 +1,41 @@
+// Package shell quotes the arguments of the commands that headroom advises, so that an operator can paste
+// them whatever the names of guests, hosts, pools and files are. Begin at Quote.
+//
+// The package runs nothing, and must import only the standard library.
+package shell
+
+import (
+	"regexp"
+	"strings"
+)
+
+var plainWord = regexp.MustCompile(`^[\w.:/@+-]+$`)
+
+// Quote returns a text as one word of a POSIX shell.
+func Quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return Enclose(word)
+}
+
+// Enclose is Quote for a script, whose values are in quotes even if they need none.
+func Enclose(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+
+// Join quotes each word, and separates them by spaces.
+func Join(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = Quote(word)
+	}
+	return strings.Join(quoted, " ")
+}
+
+// FormatWake returns the command that wakes a sleeping host.
+func FormatWake(host string) string { return "headroom power wake " + Quote(host) }
+
+// FormatUndefine returns the command that removes a second definition of a VM. Plain "virsh undefine" would delete
+// the TPM state, which on shared storage is that of the running VM.
+func FormatUndefine(vmName string) string {
+	return "virsh undefine " + Quote(vmName) + " --keep-nvram --keep-tpm"
+}

@@ -1,0 +1,21 @@
+package shell
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+func TestShellReadsTheWordsBack(t *testing.T) {
+	words := []string{"web1", "root@hv1:22", "Windows 11 (test)", "bob's", "", "$HOME", "`true`", "a;b", "*", "~", "#1", "a\\b", "ü", "a\nb", "{a,b}"}
+	printed, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '%s|' "+Join(words...)).Output()
+	if want := strings.Join(words, "|") + "|"; err != nil || string(printed) != want {
+		t.Errorf("the shell read %q (%v), want %q", printed, err, want)
+	}
+}
+
+func TestPlainWordsHaveNoQuotes(t *testing.T) {
+	if got, want := Join("web-1.a_b", "root@hv1", "local:vm-1", "/a/b", "a b"), "web-1.a_b root@hv1 local:vm-1 /a/b 'a b'"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
