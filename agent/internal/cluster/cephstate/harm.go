@@ -54,8 +54,10 @@ func (s *stop) listPools(ctx context.Context) ([]Pool, error) {
 	return pools, nil
 }
 
-// isAtRest reports whether all other OSDs run and have their data.
-func (s *stop) isAtRest() bool { return len(newOSDSet(s.absent, s.retired)) == 0 && !s.isRecovering }
+// isAtRest reports whether all other OSDs run and have their data, and Ceph counts on all sites.
+func (s *stop) isAtRest() bool {
+	return len(newOSDSet(s.absent, s.retired)) == 0 && !s.isRecovering && !s.status.dependsOnOneSite()
+}
 
 // findHarms checks each service even if another one gives no answer.
 func (s *stop) findHarms(ctx context.Context) (all []Harm, firstErr error) {

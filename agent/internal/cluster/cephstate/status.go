@@ -61,7 +61,7 @@ func (s *Status) isRaised(check string) bool {
 
 // ListFaults says what the cluster lacks of its usual redundancy. Scrubbing and rebalancing are no faults.
 func (s *Status) ListFaults() (faults []string) {
-	for _, name := range []string{osdDownCheck, "MON_DOWN", "FS_DEGRADED"} {
+	for _, name := range []string{osdDownCheck, "MON_DOWN", "FS_DEGRADED", degradedStretchCheck, recoveringStretchCheck} {
 		if check, isRaised := s.Health.Checks[name]; isRaised {
 			faults = append(faults, check.Summary.Message)
 		}

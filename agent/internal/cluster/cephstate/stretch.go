@@ -73,8 +73,18 @@ func (m *MonitorMap) listSites() map[string][]string {
 	return nil
 }
 
-// degradedStretchCheck is raised from when Ceph gives up a site until that site begins to recover.
-const degradedStretchCheck = "DEGRADED_STRETCH_MODE"
+const (
+	// degradedStretchCheck is raised from when Ceph gives up a site until that site begins to recover.
+	degradedStretchCheck = "DEGRADED_STRETCH_MODE"
+	// recoveringStretchCheck follows it. It outlasts the recovery of the data by at least mon_stretch_recovery_min_wait.
+	recoveringStretchCheck = "RECOVERING_STRETCH_MODE"
+)
+
+// dependsOnOneSite reports whether Ceph has given up a site, and has not taken it back yet. Until then it cannot give up
+// the other site, and only a monitor of that other site may lead (MonMap::stretch_marked_down_mons).
+func (s *Status) dependsOnOneSite() bool {
+	return s.isRaised(degradedStretchCheck) || s.isRaised(recoveringStretchCheck)
+}
 
 // deriveStretch serves a Source that does not report the needs of each pool. In stretch mode, all pools have the same.
 func (m *CrushMap) deriveStretch(status *Status) *Stretch {
@@ -186,6 +196,9 @@ func (s *stop) listFailingSites(stretch *Stretch) (failing []string) {
 	if s.status.OSDs.Up > len(selectService(slices.Concat(s.own, s.remaining), OSD)) { // an unresponsive OSD counts as up
 		return nil
 	}
+	if s.status.dependsOnOneSite() || stretch.Count < 2 { // an operator can turn the health checks off
+		return s.listStoppedSites(stretch)
+	}
 
 	own := listIDs(selectService(s.own, Monitor))
 	for site, monitors := range s.status.Monitors.listSites() {
@@ -195,6 +208,18 @@ func (s *stop) listFailingSites(stretch *Stretch) (failing []string) {
 		}
 	}
 	return failing
+}
+
+// listStoppedSites returns the sites at which no OSD runs now.
+func (s *stop) listStoppedSites(stretch *Stretch) (stopped []string) {
+	running := selectService(slices.Concat(s.own, s.remaining), OSD)
+
+	for site, osds := range stretch.Sites {
+		if !slices.ContainsFunc(running, func(d Daemon) bool { return osds[d.ID] }) {
+			stopped = append(stopped, site)
+		}
+	}
+	return stopped
 }
 
 func (s *stop) hasRemainingOSD(osds OSDSet) bool {
@@ -207,7 +232,7 @@ func (s *stop) checkSiteMonitors(ctx context.Context) (harms []Harm, _ error) {
 	sites := s.status.Monitors.listSites()
 	offline := listIDs(s.listOffline(Monitor))
 	leavingOSDs := filter(selectService(s.remaining, OSD), func(d Daemon) bool { return slices.Contains(s.absent, d) })
-	if len(selectService(s.own, OSD))+len(leavingOSDs) == 0 {
+	if len(selectService(s.own, OSD))+len(leavingOSDs) == 0 && !s.status.dependsOnOneSite() {
 		return nil, nil
 	}
 

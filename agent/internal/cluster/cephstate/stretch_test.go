@@ -85,6 +85,13 @@ func (c *stretchCluster) giveUpWest() {
 	pool.MinSize, pool.SiteCount, pool.MandatorySite = 1, 1, -5
 }
 
+// restartWest starts the daemons of a site that Ceph has given up. check says how far Ceph has come since.
+func (c *stretchCluster) restartWest(check string) {
+	pool := &c.osds.Pools[0]
+	pool.MinSize, pool.SiteCount, pool.MandatorySite = 1, 1, -5
+	c.status.Health.Checks[check] = healthCheck{}
+}
+
 // moveDaemon changes the host of a daemon.
 func (c *stretchCluster) moveDaemon(name, host string) {
 	c.daemons[slices.IndexFunc(c.daemons, func(d Daemon) bool { return d.Name() == name })].Host = host
@@ -148,6 +155,27 @@ var stretchCases = map[string]struct {
 		c.giveUpWest()
 		c.moveDaemon("mon.a", "m")
 	}, ""},
+	"it is the whole site, and the other one is back but still given up": {func(c *stretchCluster) {
+		c.restartWest(degradedStretchCheck)
+		for _, name := range []string{"mon.b", "osd.2", "osd.3"} {
+			c.moveDaemon(name, "a")
+		}
+	}, "outage osd/vms"},
+	"it is the rest of its site, and the other one recovers": {func(c *stretchCluster) {
+		c.restartWest(recoveringStretchCheck)
+		c.stopDaemons("osd.2", "osd.3", "mon.b")
+	}, "outage osd/vms"},
+	"it has the last monitor that may lead": {func(c *stretchCluster) {
+		c.restartWest(degradedStretchCheck)
+		c.stopDaemons("mon.b")
+		c.moveDaemon("mon.a", "m")
+		c.Self.Name = "m"
+	}, "outage mon/"},
+	"the other site recovers": {func(c *stretchCluster) { c.restartWest(recoveringStretchCheck) }, ""},
+	"only the monitors of the other site are back": {func(c *stretchCluster) {
+		c.restartWest(degradedStretchCheck)
+		c.stopDaemons("osd.4", "osd.5", "osd.6", "osd.7")
+	}, ""},
 	"the sites are not known, healthy": {func(c *stretchCluster) { c.osds.tree, c.status.Monitors.Tiebreaker = osdTree{}, "" }, ""},
 	"the sites are not known, and an OSD is down": {func(c *stretchCluster) {
 		c.osds.tree, c.status.Monitors.Tiebreaker = osdTree{}, ""
@@ -168,6 +196,17 @@ func TestStretchMode(t *testing.T) {
 					t.Errorf("%s, by %s: got %q, want %q", name, source, got, test.want)
 				}
 			})
+		}
+	}
+}
+
+func TestSiteThatIsStillGivenUpIsAFault(t *testing.T) {
+	for _, check := range []string{degradedStretchCheck, recoveringStretchCheck} {
+		c := newStretchCluster(t)
+		c.restartWest(check)
+
+		if faults := c.status.ListFaults(); len(faults) != 1 {
+			t.Errorf("%s: the faults are %q", check, faults)
 		}
 	}
 }
