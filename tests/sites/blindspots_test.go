@@ -133,6 +133,20 @@ func TestChosenStatesLeaveAllVerdictsOK(t *testing.T) {
 	})
 }
 
+func TestDrainOfAYoungClusterLeavesAllVerdictsOK(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		hv1, hv2 := s.addThreeCalmHosts()
+		Ask[api.Drain](hv2, "PUT /drain", api.DrainRequest{})
+		time.Sleep(6 * time.Minute)
+
+		for question, answer := range hv1.listVerdicts() {
+			if !answer.IsOK() {
+				s.T.Errorf("%s: %+v", question, answer)
+			}
+		}
+	})
+}
+
 // docs/guide/configure.md, "Exclude a host", keeps VMs off a node with a lasting cordon. Here that is an empty node
 // that only votes. The other three lose N+1 in 21 days, as in TestRunwayAndItsExtension.
 func TestExcludedHostLeavesTheRunwayIntact(t *testing.T) {

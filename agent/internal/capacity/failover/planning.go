@@ -94,7 +94,7 @@ func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, losses []
 	case len(missing) > 0:
 		in.WhyUnknown = fmt.Sprintf("%s is missing (%s)", missing[0].Host, missing[0].Problem)
 	case closed >= 0:
-		in.WhyUnknown = in.Reports[closed].Name + " takes no VMs at the moment"
+		in.ClosedHost = in.Reports[closed].Name
 	case len(refused) > 0:
 		in.WhyUnknown = "N+1 is not met whatever the growth, because no other host may run " + names.ListFew(refused)
 	}

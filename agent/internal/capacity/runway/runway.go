@@ -35,6 +35,8 @@ type Input struct {
 	Storage    []api.StoragePool
 	// WhyUnknown is why CPU and memory cannot be judged; empty: they can.
 	WhyUnknown string
+	// ClosedHost names a host that takes no VMs for now. A forecast without it would advise a needless purchase.
+	ClosedHost string
 	// IsLate stays true once the time limit is reached.
 	IsLate func() bool
 	// SettleAdvice returns the advice in force, given the fresh one; nil: none is kept, as for a what-if.
@@ -64,7 +66,11 @@ func Compute(in Input) *api.Runway {
 	case out.HistoryDays < growth.TrendDays:
 		out.State = api.RunwayNoHistory
 		out.Reason = fmt.Sprintf("a trend needs %d days of history on all hosts, and they have %d", growth.TrendDays, out.HistoryDays)
-		f.addMarginAlone(out)
+		if in.ClosedHost == "" {
+			f.addMarginAlone(out)
+		}
+	case in.ClosedHost != "":
+		out.State, out.Reason = api.RunwayUnknown, in.ClosedHost+" takes no VMs at the moment"
 	default:
 		f.judgeHosts(out)
 		if in.SettleAdvice != nil && out.TimedOut == "" {

@@ -164,5 +164,5 @@ func (o Overview) DescribeNoSteps() string {
 	case api.VerdictNotOK:
 		return "Review the state and the risks above."
 	}
-	return "Check again once the missing data is there."
+	return "Check again once the cause above has ended."
 }
