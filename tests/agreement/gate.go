@@ -196,6 +196,11 @@ func (s *Site) hasMate(name string) bool {
 	return false
 }
 
+// isBusy reports whether a guest has the trait Busy. `doctor` lets each of two go to a host on which both do not fit.
+func (s *Site) isBusy(name string) bool {
+	return slices.ContainsFunc(s.Guests, func(guest Guest) bool { return guest.Name == name && guest.Trait == Busy })
+}
+
 // comparePlan expects that the first step of `plan` can be carried out.
 func (j *judge) comparePlan(host string) {
 	plan, err := j.cluster.Connect(host).ClusterPlan(j.ctx)
@@ -283,7 +288,7 @@ func (j *judge) compareReturn(home string, guests []string) {
 
 	expected := map[string]answer{}
 	for _, guest := range guests {
-		if j.cluster.Locate(guest) != home && !j.site.hasMate(guest) {
+		if j.cluster.Locate(guest) != home && !j.site.hasMate(guest) && !j.site.isBusy(guest) {
 			doctor := j.askDoctorWithCordons(guest)
 			expected[guest] = doctor.judgeMove(home)
 		}
