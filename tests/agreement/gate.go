@@ -308,7 +308,8 @@ func (j *judge) compareReturn(home string, guests []string) {
 	})
 
 	for guest, doctor := range expected {
-		j.compare(fmt.Sprintf("may %s return to %s", guest, home), doctor, answer{"undrain --return", j.cluster.Locate(guest) == home, fmt.Sprint(state.VMs, err)})
+		result := answer{"undrain --return", j.cluster.Locate(guest) == home, fmt.Sprint(state.VMs, err)}
+		j.compare(fmt.Sprintf("may %s return to %s", guest, home), doctor, result)
 	}
 }
 

@@ -20,7 +20,8 @@ type question struct {
 const topScreen = "top"
 
 // blindingFaults hide the guests or the demand of a host.
-var blindingFaults = []FaultKind{AgentDead, HostCutOff, HostLate, PlatformDown, SamplerDenied, GuestUnsampled, GuestHung, GuestUnreadable, StorageHung, NoAuditRight}
+var blindingFaults = []FaultKind{AgentDead, HostCutOff, HostLate, PlatformDown, SamplerDenied,
+	GuestUnsampled, GuestHung, GuestUnreadable, StorageHung, NoAuditRight}
 
 var questions = []question{
 	{

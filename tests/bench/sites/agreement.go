@@ -22,7 +22,8 @@ const (
 const agreementMethod = "A site has 3 to 5 hosts with three guests each, and rules of every kind. Four fifths have one to three faults, which have lasted " +
 	"five minutes when the questions begin. The others are watched for 15 minutes, or during a rolling maintenance. Capacity is never short.\n\n" +
 	"- **Gate:** `doctor`, `vms`, `plan`, `place`, `capacity` and the dry runs are compared with each other, and with a real drain, its return " +
-	"and `migrate` for each guest. The verdict on the reboot is read from the commands, `top` and the web UI. A refusal is a comparison in which both say no.\n" +
+	"and `migrate` for each guest. The verdict on the reboot is read from the commands, `top` and the web UI. " +
+	"A refusal is a comparison in which both say no.\n" +
 	"- **Blind OK:** the text of a command, of `top` or of a page gives an all-clear on a question that a fault affects.\n" +
 	"- **Needless warning:** on a healthy site, `health` lists a warning, `maintain` stops, or a front end withholds its all-clear."
 
