@@ -176,3 +176,18 @@ func TestExcludedHostLeavesTheRunwayIntact(t *testing.T) {
 		}
 	})
 }
+
+func TestHealthIsUnknownAsSoonAsLibvirtdIsDown(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		hv1, _ := s.addThreeCalmHosts()
+
+		for minute, want := range []api.VerdictState{api.VerdictOK, api.VerdictUnknown, api.VerdictOK} {
+			s.World.SetDown("hv1", want == api.VerdictUnknown)
+			time.Sleep(time.Minute)
+
+			if got := Ask[api.Status](hv1, "GET /status", nil).Health; got.State != want {
+				s.T.Errorf("minute %d: %+v, want %s", minute+1, got, want)
+			}
+		}
+	})
+}

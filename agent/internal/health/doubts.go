@@ -29,8 +29,13 @@ func (m *Monitor) holdDuringMaintenance(findings []Problem) []Problem {
 	return findings
 }
 
-// listOwnDoubts adds to those of a check that it is too old.
+// listOwnDoubts adds to those of a check that it is too old, or that the host has lost its data since.
 func (m *Monitor) listOwnDoubts(last *snapshot) []Problem {
+	if !last.At.IsZero() && m.opts.LacksData() {
+		blind := Problem{Code: HostDegraded, Text: "it lacks data at the moment; `headroom status` there says which"}
+		return m.claimProblems(append(slices.Clone(last.OwnDoubts), blind))
+	}
+
 	checkedAt := last.At
 	if checkedAt.IsZero() {
 		checkedAt = m.openedAt
