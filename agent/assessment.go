@@ -20,6 +20,7 @@ import (
 	"headroom/agent/vms"
 	"headroom/internal/agentless"
 	"headroom/internal/blocker"
+	"headroom/internal/measure"
 	"headroom/internal/verdict"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -216,8 +217,8 @@ func (s *assessment) recheckWithUnclearMemory(ctx context.Context, scenario api.
 	if len(undecided) == 0 {
 		return nil, err
 	}
-	text := fmt.Sprintf("The memory may suffice for the failure of %s. Up to %.1f GiB of a host count as its own use, "+
-		"because this version's API does not tell them from the cache of ZFS or from the VMs' memory.", names.ListFew(undecided), unclearMiB/1024)
+	text := fmt.Sprintf("The memory may suffice for the failure of %s. Up to %s of a host count as its own use, "+
+		"because this version's API does not tell them from the cache of ZFS or from the VMs' memory.", names.ListFew(undecided), measure.Size(unclearMiB))
 	return []agentless.Unknown{{Subject: agentless.SubjectOwnMemory, Text: text, AffectsFailover: true}}, nil
 }
 

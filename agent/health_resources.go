@@ -13,6 +13,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/internal/blocker"
+	"headroom/internal/measure"
 	"headroom/planner"
 )
 
@@ -65,7 +66,7 @@ func findVictim(list []vms.VM, kind resource.Kind) (victim *vms.VM) {
 }
 
 func (c *hostChecker) describeContention(pool resource.Pool, victim *vms.VM) string {
-	text := fmt.Sprintf("%s loses %.0f %% of its time to contention for %s", victim.Domain.Name, 100*victim.Usage.Loss[pool.Kind], pool.Kind)
+	text := fmt.Sprintf("%s loses %s of its time to contention for %s", victim.Domain.Name, measure.Percent(victim.Usage.Loss[pool.Kind]), pool.Kind)
 	if pool.Name != "" {
 		text += " (" + pool.Name + ")"
 	}
@@ -100,7 +101,7 @@ func findLowMemory(now *view.View) (found findings) {
 	pageable := memory.TotalMiB - memory.HugePagesMiB()
 	available := max(memory.AvailableMiB, memory.FreeForVMsMiB())
 	if available < min(lowMemoryMiB, lowMemoryShare*pageable) && !memory.IsPreallocated {
-		text := fmt.Sprintf("only %.0f MiB of its %.1f GiB of memory are available", available, pageable/1024)
+		text := fmt.Sprintf("only %s of its %s of memory are available", measure.Size(available), measure.Size(pageable))
 		found.add(health.MemoryLow, text+"; the kernel may soon swap or kill a VM")
 	}
 	return found
@@ -130,8 +131,8 @@ func (c *hostChecker) findBlockedRelief(now *view.View) (found findings) {
 	}
 	if to != "" && least > max(1, h.MemoryOvercommit) {
 		found.add(health.OvercommitTooLow, fmt.Sprintf(
-			"its VMs are expected to need %.0f %% of its memory; %s could take %s with planner.memory_overcommit = %.2f",
-			100*demand/limit, to, vm.Name, math.Ceil(least*overcommitSteps)/overcommitSteps))
+			"its VMs are expected to need %s of its memory; %s could take %s with planner.memory_overcommit = %.2f",
+			measure.Percent(demand/limit), to, vm.Name, math.Ceil(least*overcommitSteps)/overcommitSteps))
 	}
 	return found
 }

@@ -33,7 +33,8 @@ import (
 // openServices makes the services for capacity and maintenance.
 func (a *Agent) openServices() (err error) {
 	round := a.config().Planner.Round.Duration
-	own := &ownreport.Builder{Policy: a.policy, Shutdown: a.shutdown, DescribePower: func() *room.Power { return a.power.DescribeForReport() }}
+	own := &ownreport.Builder{Policy: a.policy, Shutdown: a.shutdown, DescribePower: func() *room.Power { return a.power.DescribeForReport() },
+		DescribeMachine: func() room.Machine { return a.view.Load().DescribeMachine() }}
 	a.zones = &zones.Watcher{Zone: a.config().Mesh.Zone, Round: round, View: viewReader{a}, Cluster: a.cluster}
 	a.surveyor = survey.New(survey.Options{
 		ID: a.opts.ID, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts, Own: own,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -349,7 +350,7 @@ func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
 		return "the VM has migrated recently, and might return where it was"
 	}
 	if large := s.findStrandedVM(c, to, there); large > 0 {
-		return fmt.Sprintf("has the last failover capacity for a VM of %.0f MiB", large)
+		return "has the last failover capacity for a VM of " + measure.Size(large)
 	}
 	return ""
 }
@@ -398,7 +399,7 @@ func (s *source) whyHarmful(e *Evaluation, c *candidate, dst *destination) strin
 	case added > s.harmlessRisk():
 		return fmt.Sprintf("would get a risk of %.2f core-seconds", added)
 	case share > max(s.p.Low, s.host.Share(risk.Present, &risk.Demand{})):
-		return fmt.Sprintf("would be busier than this host, with a load of %.0f %%", 100*share)
+		return "would be busier than this host, with a load of " + measure.Percent(share)
 	case e.Cost.Resource > 0:
 		return "the copy would take cores that VMs need now"
 	case slices.ContainsFunc(e.Cost.Terms, func(t CostTerm) bool { return t.Name == preferencesTerm && t.Value > 0 }):

@@ -237,7 +237,7 @@ func TestHostThatLacksMemoryIsRelievedAtOnce(t *testing.T) {
 		w.policy.Strategy = strategy
 		w.fill("a", 10, 8)
 		migrations := w.playAll(5*time.Minute, nil)
-		if len(migrations) != 2 || !strings.Contains(migrations[0].Reason, "a has allocated 125 % of its memory, 16.0 GiB above its limit") {
+		if len(migrations) != 2 || !strings.Contains(migrations[0].Reason, "a has allocated 125 % of its memory, 16 GiB above its limit") {
 			t.Errorf("%s: %d moves: %v", strategy, len(migrations), migrations)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/internal/blocker"
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -19,8 +20,8 @@ type DiskAdvice struct {
 
 // String describes the migration with its cost.
 func (a *DiskAdvice) String() string {
-	return fmt.Sprintf("migrating %s with its local disks would relieve the disk, and copies %.1f GiB in about %s",
-		a.Name, float64(a.Bytes)/(1024*mib), roundDuration(a.CopyTime))
+	return fmt.Sprintf("migrating %s with its local disks would relieve the disk, and copies %s in about %s",
+		a.Name, measure.Bytes(a.Bytes), roundDuration(a.CopyTime))
 }
 
 func (vm *VM) lacksDiskConsent() bool {

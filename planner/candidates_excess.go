@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -125,5 +126,5 @@ func (s *source) endsShortage(c *candidate) bool {
 }
 
 func (s *source) describeExcess() string {
-	return fmt.Sprintf("%s has allocated %.0f %% of its memory, %.1f GiB above its limit", s.h.displayName(), 100*s.use.MemoryShare(), s.excess/1024)
+	return fmt.Sprintf("%s has allocated %s of its memory, %s above its limit", s.h.displayName(), measure.Percent(s.use.MemoryShare()), measure.Size(s.excess))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -161,7 +162,7 @@ func (c *candidate) listSpaceRefusals(dst *destination) []Refusal {
 }
 
 func (s StorageSpace) describeUse() string {
-	text := fmt.Sprintf("%.0f %% full", 100*shareOf(s.Used, s.Capacity))
+	text := measure.Percent(shareOf(s.Used, s.Capacity)) + " full"
 	if s.Growth > 0 {
 		text += " and growing"
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -151,9 +152,9 @@ func (c *copyPlan) checkLimits(p *Policy, firstPass time.Duration) {
 			advice += "; with throttling on libvirt, QEMU can crash if the copy of its disks is aborted"
 		}
 		c.refusals = append(c.refusals, refuse(RefuseNoConverge,
-			"pre-copy would not finish: the VM changes %.1f MiB/s (%s), %.0f %% of the bandwidth of %.1f MiB/s; the limit is %.0f %%; "+
-				"migrate or drain with %s", float64(c.dirtyRate)/mib, how, 100*c.ratio, float64(c.link.Bandwidth)/mib,
-			100*p.MaxDirtyRatio, advice))
+			"pre-copy would not finish: the VM changes %s (%s), %s of the bandwidth of %s; the limit is %s; "+
+				"migrate or drain with %s", measure.CopySpeed(c.dirtyRate), how, measure.Percent(c.ratio), measure.CopySpeed(c.link.Bandwidth),
+			measure.Percent(p.MaxDirtyRatio), advice))
 	default:
 		c.refusals = append(c.refusals, refuse(RefuseNoConverge,
 			"pre-copy would not finish: it would take %s; the limits are %s and %d rounds, and do not apply to `headroom migrate`",

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 	"headroom/planner/internal/risk"
 	"headroom/predict"
@@ -125,13 +126,13 @@ func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination)
 	})
 	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
 	s.addTerm(c, groupOverhead, "slowdown", plan.slowdown*cores*seconds, func() string {
-		return fmt.Sprintf("a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
+		return fmt.Sprintf("a VM that needs %.2f cores is %s slower for %s", cores, measure.Percent(plan.slowdown), roundDuration(plan.time))
 	})
 	s.addTerm(c, groupOverhead, "blackout", cores*plan.downtime.Seconds(), func() string {
 		return fmt.Sprintf("a downtime of %s with a demand of %.2f cores", roundDuration(plan.downtime), cores)
 	})
 	s.addTerm(c, groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)), func() string {
-		return fmt.Sprintf("sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib,
+		return fmt.Sprintf("sending %s at %s (%s)", measure.Bytes(plan.bytes), measure.CopySpeed(plan.link.Bandwidth),
 			plural.Count(plan.link.Samples, "measurement"))
 	})
 	const displaced = "demand displaced %s by copying for %s with %.2g cores"
@@ -159,7 +160,7 @@ func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination)
 	price := float64(s.p.Price())
 	share := min(1, dst.host.Share(risk.Present, &c.arriving))
 	s.addTerm(cost, groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), func() string {
-		return fmt.Sprintf("%.0f %% of the destination will be in use", 100*share)
+		return measure.Percent(share) + " of the destination will be in use"
 	})
 	failed := len(s.h.Learned.failuresOf("", dst.Host))
 	s.addTerm(cost, groupRisk, "failures", s.p.RiskFailure*price*float64(failed), func() string {
@@ -292,7 +293,7 @@ func (s *source) addCopyLoad(cost *Cost, vm *VM, plan *copyPlan, h *risk.Host, d
 		seconds := vm.diskBytes() / diskSpeed
 		seconds += min(diskCopyMargin*seconds, maxDiskCopyMargin.Seconds())
 		s.addTerm(cost, groupResource, "copy-disk", share*h.Limits[risk.CPU]*seconds, func() string {
-			return fmt.Sprintf("the copy delays requests that use %.0f %% of the disk %s", 100*share, where)
+			return fmt.Sprintf("the copy delays requests that use %s of the disk %s", measure.Percent(share), where)
 		})
 	}
 	uplink := findCopyUplink(h, direction, max(plan.link.Bandwidth, plan.unpacedSpeed))
@@ -300,7 +301,7 @@ func (s *source) addCopyLoad(cost *Cost, vm *VM, plan *copyPlan, h *risk.Host, d
 		used := min(speed, copyShare*limit)
 		share := min(used, max(0, uplink.present+used-limit)) / limit
 		s.addTerm(cost, groupResource, "copy-network", share*h.Limits[risk.CPU]*plan.bytes/speed, func() string {
-			return fmt.Sprintf("the copy takes %.0f %% of the network %s from other VMs", 100*share, where)
+			return fmt.Sprintf("the copy takes %s of the network %s from other VMs", measure.Percent(share), where)
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -95,7 +96,7 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	}
 	added := float64(e.Destination.With - e.Destination.Without)
 	s.addTerm(&e.Cost, groupRisk, marginTerm, margin*max(0, added), func() string {
-		return fmt.Sprintf("a margin of %.0f %% on the risk that the VM adds to the destination", 100*margin)
+		return fmt.Sprintf("a margin of %s on the risk that the VM adds to the destination", measure.Percent(margin))
 	})
 	if s.isRepeat(c, dst.Host) {
 		s.addTerm(&e.Cost, groupRisk, unconfirmedTerm, s.sumUnconfirmedGain(c), func() string { return s.describeRepeat(c) })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 	"headroom/internal/rulekind"
 	"headroom/planner/internal/risk"
@@ -205,7 +206,7 @@ func (h *Host) refuseFreshPeak(forecast *risk.Host, need *Need) []Refusal {
 	if need.ReliefConcurrency <= 0 || measured < fullShare || expected > min(1, measured-leastRise) {
 		return nil
 	}
-	return []Refusal{refuse(RefuseStale, "its load has just risen to %.0f %%, which its forecast does not show yet", 100*measured)}
+	return []Refusal{refuse(RefuseStale, "its load has just risen to %s, which its forecast does not show yet", measure.Percent(measured))}
 }
 
 // incomingLimit returns how many VMs a host may be receiving, including that of a need. Relief exceeds the ordinary

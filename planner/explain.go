@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 )
 
@@ -310,7 +311,7 @@ func (d *Decision) describeHost() string {
 		line += ", from " + d.At.Add(d.ContentionAt).UTC().Format(time.TimeOnly) + " UTC on"
 	}
 	if in.MemoryShare > 0 {
-		line += fmt.Sprintf(". Memory allocated: %.0f %%", 100*in.MemoryShare)
+		line += ". Memory allocated: " + measure.Percent(in.MemoryShare)
 	}
 	if in.WindowRounds == 0 { // else an older agent made the record, and knew no risk
 		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)
@@ -342,8 +343,9 @@ func (d *Decision) describeMigration(hostName func(HostID) string) []string {
 	out := []string{
 		"Prediction: " + d.Counterfactual + ".",
 		fmt.Sprintf("%s; cost %.2f (resource %.2f, network %.2f, overhead %.2f, risk %.2f). "+
-			"The copy takes %s, the downtime is %s. Afterwards %s has a load of %.0f %% (p90).",
-			gain, c.Total, c.Resource, c.Network, c.Overhead, c.Risk, roundDuration(c.CopyTime), roundDuration(c.Blackout), hostName(e.To), 100*e.DestP90),
+			"The copy takes %s, the downtime is %s. Afterwards %s has a load of %s (p90).",
+			gain, c.Total,
+			c.Resource, c.Network, c.Overhead, c.Risk, roundDuration(c.CopyTime), roundDuration(c.Blackout), hostName(e.To), measure.Percent(e.DestP90)),
 	}
 	if f := d.DecidingFactor; f != nil && f.Term != "" {
 		out = append(out, fmt.Sprintf("Largest cost: %s, %.2f core-seconds: %s.", f.Term, f.TermCost, f.TermText))
@@ -391,7 +393,7 @@ func describePreference(chosen, other *Evaluation) string {
 	case chosen.Net-other.Net >= 0.01:
 		return fmt.Sprintf("net gain %.2f instead of %.2f core-seconds", chosen.Net, other.Net)
 	case other.DestP90-chosen.DestP90 >= 0.01:
-		return fmt.Sprintf("load %.0f %% instead of %.0f %%", 100*chosen.DestP90, 100*other.DestP90)
+		return fmt.Sprintf("load %s instead of %s", measure.Percent(chosen.DestP90), measure.Percent(other.DestP90))
 	}
 	return "it ranks first by balance, affinity or the number of its CPUs"
 }

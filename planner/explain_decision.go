@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/lists"
 	"headroom/predict"
 )
@@ -100,9 +101,9 @@ type Inputs struct {
 // pressureText returns the pressure for people, such as "110 % of disk".
 func (in *Inputs) pressureText() string {
 	if in.ScarcestResource != "" {
-		return fmt.Sprintf("%.0f %% of %s", 100*in.Pressure, in.ScarcestResource)
+		return fmt.Sprintf("%s of %s", measure.Percent(in.Pressure), in.ScarcestResource)
 	}
-	return fmt.Sprintf("%.0f %%", 100*in.Pressure)
+	return measure.Percent(in.Pressure)
 }
 
 // ConsideredVM is one VM that a decision evaluated.

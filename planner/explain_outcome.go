@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"headroom/internal/measure"
 )
 
 // Finding says how the prediction of a decision turned out. Findings are for people: the
@@ -240,9 +242,9 @@ func (d *Decision) judgeMigration(m *Measurement) (Help, string) {
 func (d *Decision) judgeBalancing(m *Measurement) (Help, string) {
 	in := &d.Inputs
 	memory, cpuBefore, cpu := shareOf(m.Memory, in.Usable.Memory), shareOf(in.NowDemand, in.Usable.CPU), shareOf(m.Cores, in.Usable.CPU)
-	text := fmt.Sprintf("it was for load balancing; the source host went from %.0f %% to %.0f %% of its memory, "+
-		"and from %.0f %% to %.0f %% of its cores",
-		100*in.MemoryShare, 100*memory, 100*cpuBefore, 100*cpu)
+	text := fmt.Sprintf("it was for load balancing; the source host went from %s to %s of its memory, "+
+		"and from %s to %s of its cores",
+		measure.Percent(in.MemoryShare), measure.Percent(memory), measure.Percent(cpuBefore), measure.Percent(cpu))
 	if memory > in.MemoryShare-leastBalancingOfMemory && cpu > cpuBefore-leastBalancingOfCPU {
 		return HelpNo, text
 	}
@@ -278,7 +280,7 @@ func percentText(share float64) string {
 	if share = min(1, share); share < 0.0995 {
 		return fmt.Sprintf("%.1f %%", 100*share)
 	}
-	return fmt.Sprintf("%.0f %%", 100*share)
+	return measure.Percent(share)
 }
 
 // isForOtherResources reports whether a migration gains more by memory, disk or network than by CPU.
@@ -295,13 +297,13 @@ func (d *Decision) judgePool(m *Measurement) (Help, string) {
 	if m.PoolPeak == 0 {
 		return judgeLoss(d.Inputs.NonCPULoss, m.NonCPULoss)
 	}
-	load := fmt.Sprintf("without it, the %s load there would have reached %.0f %% of the limit within %s",
-		d.RelievedResource, 100*m.PoolPeak, roundDuration(m.Period))
+	load := fmt.Sprintf("without it, the %s load there would have reached %s of the limit within %s",
+		d.RelievedResource, measure.Percent(m.PoolPeak), roundDuration(m.Period))
 	switch {
 	case m.PoolOverload >= leastOverload && m.NonCPULoss < noticeableLoss:
 		return HelpYes, load
 	case m.PoolOverload >= leastOverload:
-		return HelpYes, fmt.Sprintf("%s; VMs there still lose up to %.0f %% of their time", load, 100*m.NonCPULoss)
+		return HelpYes, fmt.Sprintf("%s; VMs there still lose up to %s of their time", load, measure.Percent(m.NonCPULoss))
 	case !d.IsUrgent:
 		return HelpUnknown, "it was a precaution for later; " + load
 	}
@@ -313,7 +315,8 @@ func judgeLoss(before, after float64) (Help, string) {
 	if max(before, after) < noticeableLoss {
 		return HelpUnknown, "it was to prevent contention for memory, disk or network, and none was measured before or after it"
 	}
-	text := fmt.Sprintf("VMs there lost up to %.0f %% of their time to memory, disk or network before it, and %.0f %% afterwards", 100*before, 100*after)
+	text := fmt.Sprintf("VMs there lost up to %s of their time to memory, disk or network before it, and %s afterwards",
+		measure.Percent(before), measure.Percent(after))
 	if after < before/2 {
 		return HelpYes, text
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -23,8 +24,8 @@ type CeilingObstacle struct {
 
 // Describe says what keeps the VM, and which setting would let it leave.
 func (c *CeilingObstacle) Describe() string {
-	return fmt.Sprintf("%s should leave, but %s would have %.0f %% of its memory allocated, which is more overcommit than the operator has made; "+
-		"planner.memory_overcommit = %.2f allows that", c.VM, c.Host, 100*c.Share, c.Ratio)
+	return fmt.Sprintf("%s should leave, but %s would have %s of its memory allocated, which is more overcommit than the operator has made; "+
+		"planner.memory_overcommit = %.2f allows that", c.VM, c.Host, measure.Percent(c.Share), c.Ratio)
 }
 
 // recordCeilingObstacle explains a decision that is stuck at an automatic ceiling. A host with slow copies
@@ -98,6 +99,6 @@ func (e *Evaluation) DescribeWorstCase() string {
 	if e == nil || e.WorstCase <= 0 {
 		return ""
 	}
-	return fmt.Sprintf("if all guests of the destination then used their full size, it would lack %.1f GiB, and the kernel could kill a VM",
-		max(0.1, e.WorstCase/1024))
+	return fmt.Sprintf("if all guests of the destination then used their full size, it would lack %s, and the kernel could kill a VM",
+		measure.Size(max(1, e.WorstCase)))
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
@@ -24,7 +25,7 @@ func (h *Host) missingData() []string {
 	}
 	u := h.usableCapacity()
 	if !(u.CPU > 0) || !(u.Memory > 0) || math.IsInf(float64(u.CPU), 0) || math.IsInf(float64(u.Memory), 0) {
-		out = append(out, fmt.Sprintf("usable capacity is %.2f cores and %.0f MiB; both must be positive", u.CPU, u.Memory))
+		out = append(out, fmt.Sprintf("usable capacity is %.2f cores and %s; both must be positive", u.CPU, measure.Size(u.Memory)))
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -285,9 +286,10 @@ func loadRefusals(o *Offer, need *Need, p *Policy, cores *load) (out []Refusal) 
 		switch level := after.highestMean() / limit; {
 		case level <= most:
 		case r == risk.CPU:
-			out = append(out, refuse(RefuseCPU, "would have a load of %.0f %% of %.2f cores; the limit is %.0f %%", 100*level, limit, 100*most))
+			out = append(out, refuse(RefuseCPU, "would have a load of %s of %.2f cores; the limit is %s", measure.Percent(level), limit, measure.Percent(most)))
 		default:
-			out = append(out, refuse(RefuseTraffic, "would have a %s load of %.0f %% of %.0f MB/s; the limit is %.0f %%", r, 100*level, limit/1e6, 100*most))
+			out = append(out, refuse(RefuseTraffic, "would have a %s load of %s of %s; the limit is %s",
+				r, measure.Percent(level), measure.Rate(limit), measure.Percent(most)))
 		}
 	}
 	return out

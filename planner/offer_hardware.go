@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -128,7 +129,8 @@ func (h *Host) bindingRefusals(extra []NUMABinding, pageKiB int) []Refusal {
 		}
 		// The negation refuses a NaN too.
 		if !(needed <= has) {
-			return []Refusal{refuse(RefuseNUMA, "%.0f MiB would be bound to NUMA node %s, which has %.0f MiB", needed, formatRanges(set), has)}
+			neededText, hasText := measure.Sizes(needed, has)
+			return []Refusal{refuse(RefuseNUMA, "%s would be bound to NUMA node %s, which has %s", neededText, formatRanges(set), hasText)}
 		}
 	}
 	return nil

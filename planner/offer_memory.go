@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"headroom/internal/measure"
 )
 
 // This file decides whether a guest fits into a host's memory. Its full size must fit twice: below the ceiling of the
@@ -168,11 +170,11 @@ func (h *Host) memoryRefusals(need *Need) []Refusal {
 	case need.Memory <= h.findFreeAboveCeiling(need):
 		refusal.Text += "; it fits at measured use, but more overcommit than the operator has made needs planner.memory_overcommit"
 	case h.HasNoCeiling && need.Memory <= left.unneeded:
-		refusal.Text += fmt.Sprintf("; it fits at measured use, which needs --overcommit: the host would lack %.1f GiB if all its guests used their full size",
-			(need.Memory-left.unallocated)/1024)
+		refusal.Text += fmt.Sprintf("; it fits at measured use, which needs --overcommit: the host would lack %s if all its guests used their full size",
+			measure.Size(need.Memory-left.unallocated))
 	case !h.HasNoCeiling && left.unallocated < 0:
-		refusal.Text += fmt.Sprintf("; its VMs already exceed the limit by %.0f MiB, and a higher planner.memory_overcommit there would let it take VMs",
-			-left.unallocated)
+		refusal.Text += fmt.Sprintf("; its VMs already exceed the limit by %s, and a higher planner.memory_overcommit there would let it take VMs",
+			measure.Size(-left.unallocated))
 	}
 	return []Refusal{refusal}
 }
@@ -182,5 +184,6 @@ func refuseMemory(need *Need, free MiB) Refusal {
 	if need.HugePageKiB > 0 {
 		kind = fmt.Sprintf("memory in pages of %d KiB", need.HugePageKiB)
 	}
-	return refuse(RefuseMemory, "needs %.0f MiB of %s, %.0f MiB are free", need.Memory, kind, max(0, free))
+	needed, left := measure.Sizes(need.Memory, max(0, free))
+	return refuse(RefuseMemory, "needs %s of %s, %s are free", needed, kind, left)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner/internal/risk"
 )
 
@@ -131,7 +132,7 @@ func (s *source) refuseBusyDestination(c *candidate, dst *destination) []Refusal
 	if !s.host.IsPatient || load <= risk.Begins {
 		return nil
 	}
-	return []Refusal{refuse(RefuseCPU, "would be full now, at %.0f %%; a better placement for the week can wait", 100*load)}
+	return []Refusal{refuse(RefuseCPU, "would be full now, at %s; a better placement for the week can wait", measure.Percent(load))}
 }
 
 // describePatience says why an overloaded host starts no migration yet; empty: its payback period is not the reason.

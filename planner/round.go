@@ -10,6 +10,7 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
@@ -156,7 +157,7 @@ func (r *Round) whyNoGain() string {
 	case !(in.Risk > in.MinGain):
 		return r.formatText("the risk is %.2f core-seconds, and a migration must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
-		return fmt.Sprintf("pressure is %s, the limit is %.0f %%", in.pressureText(), 100*r.wishes.high)
+		return fmt.Sprintf("pressure is %s, the limit is %s", in.pressureText(), measure.Percent(r.wishes.high))
 	}
 	return ""
 }
@@ -389,7 +390,7 @@ func (r *Round) describeGain(c *candidate, e *Evaluation) string {
 	case cause == CauseBalance:
 		return r.describeBalanceMigration(names, c, e)
 	case cause == CauseMemory:
-		return fmt.Sprintf("%s; moving %s frees %.1f GiB", r.describeExcess(), names, c.use.Memory/1024)
+		return fmt.Sprintf("%s; moving %s frees %s", r.describeExcess(), names, measure.Size(c.use.Memory))
 	case cause == CauseSpace:
 		return fmt.Sprintf("moving %s with its disks frees space in storage pool %s, once the source copy is deleted", names, c.freedPool)
 	case cause == CauseMakeRoom:

@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/bits"
 	"time"
+
+	"headroom/internal/measure"
 )
 
 // HotSpot is one thing that is unusual about a series.
@@ -142,6 +144,6 @@ func (s *hotSpotState) volatility() (HotSpot, bool) {
 		return HotSpot{}, false
 	}
 	cv := s.level.sd() / s.level.mean
-	return HotSpot{"volatile", fmt.Sprintf("its standard deviation of %.3g is %.0f %% of its mean of %.4g over the last %.0f samples",
-		s.level.sd(), 100*cv, s.level.mean, s.level.n), cv / volatileAbove}, cv > volatileAbove
+	return HotSpot{"volatile", fmt.Sprintf("its standard deviation of %.3g is %s of its mean of %.4g over the last %.0f samples",
+		s.level.sd(), measure.Percent(cv), s.level.mean, s.level.n), cv / volatileAbove}, cv > volatileAbove
 }

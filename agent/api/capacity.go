@@ -173,6 +173,8 @@ type Loss struct {
 	FitsAtMeasuredUse bool `json:"fits_at_measured_use,omitempty"`
 	// Memory is that of the host now. It is missing for a zone.
 	Memory *MemoryUse `json:"memory,omitempty"`
+	// Hardware is missing for a zone, and for an older agent.
+	Hardware *HostHardware `json:"hardware,omitempty"`
 	// Containers need another host too.
 	Containers int `json:"containers,omitempty"`
 	// Scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. Share is how much

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"headroom/agent/names"
+	"headroom/internal/measure"
 )
 
 // MemoryUse says how much of a host's memory is allocated, needed and used, once its migrations have ended. Memory in
@@ -38,13 +39,13 @@ func (u *MemoryUse) Share() float64 {
 	return u.AllocatedMiB / u.UsableMiB
 }
 
-// DescribeShares returns a text such as "109 % allocated, 49 % used".
+// DescribeShares returns a text such as "109 % allocated, 49 % used by guests".
 func (u *MemoryUse) DescribeShares() string {
-	text := fmt.Sprintf("%.0f %% allocated", 100*u.Share())
+	text := measure.Percent(u.Share()) + " allocated"
 	if u.UsedMiB == nil || !(u.UsableMiB > 0) {
 		return text
 	}
-	return fmt.Sprintf("%s, %.0f %% used", text, 100**u.UsedMiB/u.UsableMiB)
+	return fmt.Sprintf("%s, %s used by guests", text, measure.Percent(*u.UsedMiB/u.UsableMiB))
 }
 
 // OvercommitOffer says what a drain would do with the consent to overcommit memory.
@@ -67,8 +68,8 @@ func warnOfMemory(destinations []DrainDestination) (sentences []string) {
 	var lacks, ballooned []string
 	for _, d := range destinations {
 		if d.Memory != nil && d.Memory.Share() > 1 {
-			excessGiB := (d.Memory.AllocatedMiB - d.Memory.UsableMiB) / 1024
-			lacks = append(lacks, fmt.Sprintf("%s would lack %.1f GiB (%s)", d.Host, excessGiB, d.Memory.DescribeShares()))
+			excess := measure.Size(d.Memory.AllocatedMiB - d.Memory.UsableMiB)
+			lacks = append(lacks, fmt.Sprintf("%s would lack %s (%s)", d.Host, excess, d.Memory.DescribeShares()))
 		}
 		if d.InflatesBalloons {
 			ballooned = append(ballooned, d.Host)

@@ -3704,6 +3704,10 @@ components:
         short_of:
           description: short_of is the resource that its VMs lack now, including those that are leaving.
           type: string
+        hardware:
+          allOf:
+          - $ref: '#/components/schemas/HostHardware'
+          description: hardware is absent until the host is measured, and if its agent is an older one.
         memory_use:
           allOf:
           - $ref: '#/components/schemas/MemoryUse'
@@ -3861,6 +3865,26 @@ components:
       required:
       - host
       - state
+      type: object
+    HostHardware:
+      description: HostHardware has a host's own figures, as lscpu, free and its platform show them. Unlike its usable cores and memory, its size does not depend on its load or its settings.
+      properties:
+        cores:
+          description: 'cores are physical ones; 0: not known, as when a cpuset hides some.'
+          type: integer
+        threads:
+          description: threads are the CPUs that the kernel lists.
+          type: integer
+        memory_mib:
+          description: memory_mib is all memory that the kernel has.
+          type: number
+        memory_use:
+          description: memory_use is the share of memory_mib that is in use now, also by the host itself.
+          type: number
+      required:
+      - threads
+      - memory_mib
+      - memory_use
       type: object
     HostRefusal:
       description: HostRefusal is a host that cannot take a new VM.
@@ -4212,6 +4236,10 @@ components:
           allOf:
           - $ref: '#/components/schemas/MemoryUse'
           description: memory is that of the host now. It is missing for a zone.
+        hardware:
+          allOf:
+          - $ref: '#/components/schemas/HostHardware'
+          description: hardware is missing for a zone, and for an older agent.
         containers:
           description: containers need another host too.
           type: integer
@@ -5175,6 +5203,10 @@ components:
         hides_demand:
           description: hides_demand is true while the CPUs are full, so that demand_cores is a lower bound.
           type: boolean
+        hardware:
+          allOf:
+          - $ref: '#/components/schemas/HostHardware'
+          description: hardware is absent until the host is measured, and if its agent is an older one.
         memory_use:
           allOf:
           - $ref: '#/components/schemas/MemoryUse'
@@ -6217,6 +6249,10 @@ components:
           type: number
         memory_mib:
           type: number
+        hardware:
+          allOf:
+          - $ref: '#/components/schemas/HostHardware'
+          description: hardware is that of the host like, whose capacity for VMs is cores and memory_mib. It is missing for an older agent.
         fewest_hosts:
           description: fewest_hosts and most_hosts are needed at the slowest and the fastest growth that agrees with the history.
           type: integer

@@ -83,6 +83,8 @@ type Overview struct {
 	MemoryFreeMiB float64 `json:"memory_free_mib"`
 	// HidesDemand is true while the CPUs are full, so that demand_cores is a lower bound.
 	HidesDemand bool `json:"hides_demand,omitempty"`
+	// Hardware is absent until the host is measured, and if its agent is an older one.
+	Hardware *HostHardware `json:"hardware,omitempty"`
 	// MemoryUse is absent if the host is an older agent, or has not measured yet.
 	MemoryUse *MemoryUse `json:"memory_use,omitempty"`
 	// Resources has the bottleneck of each resource.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 )
 
@@ -22,7 +23,7 @@ func (p StoredPeak) formatAmount(amount float64) string {
 	if p.Resource == ResourceCPU {
 		return fmt.Sprintf("%.1f cores", amount)
 	}
-	return fmt.Sprintf("%.0f GiB", amount/1024)
+	return measure.Size(amount)
 }
 
 // describe names the peak, without an article.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 )
 
@@ -104,6 +105,8 @@ type RunwayExtension struct {
 	Like      string  `json:"like"`
 	Cores     float64 `json:"cores"`
 	MemoryMiB float64 `json:"memory_mib"`
+	// Hardware is that of the host Like, whose capacity for VMs is Cores and MemoryMiB. It is missing for an older agent.
+	Hardware *HostHardware `json:"hardware,omitempty"`
 	// FewestHosts and MostHosts are needed at the slowest and the fastest growth that agrees with the history.
 	FewestHosts int `json:"fewest_hosts,omitempty"`
 	MostHosts   int `json:"most_hosts,omitempty"`
@@ -170,7 +173,7 @@ func (r Runway) Explain() []string {
 func (r Runway) DescribeMargin() string {
 	formatShare := func(share float64) string {
 		if share >= AmpleMargin {
-			return fmt.Sprintf("over %.0f %%", 100*AmpleMargin)
+			return "over " + measure.Percent(AmpleMargin)
 		}
 		return fmt.Sprintf("%.0f %%", math.Floor(100*share))
 	}
@@ -221,7 +224,12 @@ func (r Runway) HasGrowth() bool {
 }
 
 func (e RunwayExtension) describe() string {
-	text := fmt.Sprintf("%s like %s (%.0f cores and %.0f GiB for VMs", plural.Count(e.Hosts, "host"), e.Like, e.Cores, e.MemoryMiB/1024)
+	size := describeUsable(e.Cores, e.MemoryMiB)
+	if e.Hardware != nil {
+		size = e.Hardware.Describe()
+	}
+
+	text := fmt.Sprintf("%s like %s (%s", plural.Count(e.Hosts, "host"), e.Like, size)
 	if e.MostHosts > e.FewestHosts {
 		text += fmt.Sprintf("; range: %d to %s", e.FewestHosts, plural.Count(e.MostHosts, "host"))
 	}
@@ -238,7 +246,7 @@ func (r Runway) ExplainBasis() []string {
 		case t.Resource == ResourceCPU:
 			rates = append(rates, fmt.Sprintf("%.1f cores", month*t.PerDay))
 		case t.Resource == ResourceMemory:
-			rates = append(rates, fmt.Sprintf("%.0f GiB of memory", month*t.PerDay/1024))
+			rates = append(rates, measure.Size(month*t.PerDay)+" of memory")
 		}
 	}
 	if r.HorizonDays == 0 || len(rates) == 0 && r.Extension == nil {

@@ -70,8 +70,8 @@ func (s Scenario) String() string {
 		parts = append(parts, "without "+strings.Join(s.Without, " and "))
 	}
 	if s.AddHosts > 0 {
-		parts = append(parts, fmt.Sprintf("with %s of %.0f cores and %.0f GiB (based on %s)",
-			plural.Count(s.AddHosts, "more host"), s.HostCores, s.HostMemoryMiB/1024, s.HostLike))
+		parts = append(parts, fmt.Sprintf("with %s of %s (based on %s)",
+			plural.Count(s.AddHosts, "more host"), describeUsable(s.HostCores, s.HostMemoryMiB), s.HostLike))
 	}
 	if s.AddVMs > 0 {
 		parts = append(parts, fmt.Sprintf("with %s like %s", plural.Count(s.AddVMs, "more VM"), s.VMLike))

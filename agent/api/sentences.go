@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"headroom/agent/names"
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 	"headroom/internal/voting"
 )
@@ -87,9 +88,28 @@ func (c Capacity) findFailoverFault() (code CauseCode, sentence string) {
 		return CauseFailoverLost, "N+1 holds only at measured use: after the failure of " + names.ListFew(needed) +
 			", its guests do not fit if they boot at full size, as Windows does."
 	case len(needed) > 3:
-		return CauseFailoverLost, fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed))
+		return CauseFailoverLost, fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed)) + c.nameLimits(needed)
 	}
-	return CauseFailoverLost, "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "."
+	return CauseFailoverLost, "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "." + c.nameLimits(needed)
+}
+
+// nameLimits returns a sentence with the resources that run out after the failure of these hosts; empty: the cause is no resource.
+func (c Capacity) nameLimits(hosts []string) string {
+	var limits []string
+	for _, r := range []Resource{ResourceCPU, ResourceMemory, ResourceDisk, ResourceNetwork} {
+		runsOut := func(l Loss) bool {
+			lacksCapacity := slices.ContainsFunc(l.Homeless, func(vm HomelessVM) bool { return !vm.IsBound })
+			return slices.Contains(hosts, l.Name) && Resource(l.Scarcest) == r && lacksCapacity
+		}
+		if slices.ContainsFunc(c.Hosts, runsOut) {
+			limits = append(limits, r.nameCapacity())
+		}
+	}
+
+	if len(limits) == 0 {
+		return ""
+	}
+	return " It lacks " + strings.Join(limits, " and ") + "."
 }
 
 // ExplainQuorum names the hosts that the quorum needs, and the remedy; nothing if there are none.
@@ -112,8 +132,8 @@ func (c Capacity) DescribeScarcest() (sentence string) {
 			l.Name = "zone " + l.Name
 		}
 		most = *l.Share
-		sentence = fmt.Sprintf("The scarcest resource is %s: without %s, the VMs need %.0f %% of what remains.",
-			Resource(l.Scarcest).nameCapacity(), l.Name, 100*most)
+		sentence = fmt.Sprintf("The scarcest resource is %s: without %s, the VMs need %s of what remains.",
+			Resource(l.Scarcest).nameCapacity(), l.Name, measure.Percent(most))
 	}
 	return sentence
 }
@@ -168,7 +188,7 @@ func (l Loss) DescribeScarcest() string {
 	if l.Share == nil {
 		return l.Scarcest
 	}
-	text := fmt.Sprintf("%s (%.0f %% of the remaining capacity", l.Scarcest, 100**l.Share)
+	text := fmt.Sprintf("%s (%s of the remaining capacity", l.Scarcest, measure.Percent(*l.Share))
 	if l.Fits && *l.Share > 1 {
 		text += "; the destination hosts have enough"
 	}
@@ -239,7 +259,7 @@ func (p DrainPlan) HasTimedOut() bool {
 func (p DrainPlan) describeDestinations() []string {
 	var parts []string
 	for _, d := range p.Destinations {
-		parts = append(parts, fmt.Sprintf("%.1f GiB on %s", d.FreeMiB/1024, d.Host))
+		parts = append(parts, fmt.Sprintf("%s on %s", measure.Size(d.FreeMiB), d.Host))
 	}
 	if len(parts) == 0 {
 		return nil
@@ -276,10 +296,10 @@ func (w DrainWindow) Describe() string {
 		contention = fmt.Sprintf("%.0f core-seconds of contention", w.ContentionCS)
 	}
 	if w.Resource == "" && w.MemoryShare == 0 { // an earlier release
-		return fmt.Sprintf("%s, and the fullest destination peaks at %.0f %%", contention, 100*w.PeakShare)
+		return fmt.Sprintf("%s, and the fullest destination peaks at %s", contention, measure.Percent(w.PeakShare))
 	}
 	describe := func(r Resource, share float64) string {
-		return fmt.Sprintf("%.0f %% of their %s", 100*share, r.nameCapacity())
+		return fmt.Sprintf("%s of their %s", measure.Percent(share), r.nameCapacity())
 	}
 	loads := []string{describe(ResourceMemory, w.MemoryShare), describe(w.Resource, w.PeakShare)}
 	if w.PeakShare > w.MemoryShare {

@@ -155,6 +155,8 @@ type Host struct {
 	HidesDemand bool `json:"hides_demand,omitempty"`
 	// ShortOf is the resource that its VMs lack now, including those that are leaving.
 	ShortOf Resource `json:"short_of,omitempty"`
+	// Hardware is absent until the host is measured, and if its agent is an older one.
+	Hardware *HostHardware `json:"hardware,omitempty"`
 	// MemoryUse is absent until the host is measured.
 	MemoryUse *MemoryUse `json:"memory_use,omitempty"`
 	// Resources has the bottleneck of each resource before its other pools.

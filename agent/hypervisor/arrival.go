@@ -11,6 +11,7 @@ import (
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/platform"
+	"headroom/internal/measure"
 )
 
 // Arrival is what a host has agreed to take in: a VM of another host, with at most this
@@ -114,7 +115,8 @@ func (a *Arrival) checkDomain(d *Domain) error {
 	case d.ID != a.ID || d.Name != a.Name:
 		return fmt.Errorf("is that of VM %s (%s) instead of %s (%s)", d.Name, d.ID, a.Name, a.ID)
 	case d.MaxMemoryMiB > a.MemoryMiB+1:
-		return fmt.Errorf("has %.0f MiB of memory instead of %.0f", d.MaxMemoryMiB, a.MemoryMiB)
+		has, offered := measure.Sizes(d.MaxMemoryMiB, a.MemoryMiB)
+		return fmt.Errorf("has %s of memory instead of %s", has, offered)
 	case d.VCPUs > a.VCPUs:
 		return fmt.Errorf("has %d vCPUs instead of %d", d.VCPUs, a.VCPUs)
 	case !d.Migratable:

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"headroom/agent/hypervisor"
+	"headroom/internal/measure"
 	"headroom/internal/shell"
 	"headroom/planner/negotiate"
 )
@@ -27,7 +28,6 @@ func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hyper
 	for _, dir := range dirs {
 		free, err := k.opts.Hypervisor.FreeSpace(ctx, dir)
 		free -= k.spaceForOthers(vm, dir)
-		const gib = 1 << 30
 		switch {
 		case errors.Is(err, hypervisor.ErrNoPool):
 			out = append(out, fmt.Sprintf("its disks need a storage pool for the directory %s here: "+
@@ -35,8 +35,8 @@ func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hyper
 		case err != nil:
 			out = append(out, fmt.Sprintf("its disks cannot be copied to %s here: %v", dir, err))
 		case free < needed[dir]:
-			out = append(out, fmt.Sprintf("its disks need %.1f GiB in %s, where %.1f GiB are free",
-				float64(needed[dir])/gib, dir, float64(max(0, free))/gib))
+			needs, has := measure.Sizes(float64(needed[dir])/(1<<20), float64(max(0, free))/(1<<20))
+			out = append(out, fmt.Sprintf("its disks need %s in %s, where %s are free", needs, dir, has))
 		}
 	}
 	return out

@@ -256,7 +256,7 @@ func TestCheckCapacity(t *testing.T) {
 		want  string
 	}{
 		{2 << 30, []hypervisor.Disk{disk("/i/a"), disk("/i/b")}, ""},
-		{2<<30 - 1, []hypervisor.Disk{disk("/i/a"), disk("/i/b")}, "need 2.0 GiB in /i"},
+		{2<<30 - 1, []hypervisor.Disk{disk("/i/a"), disk("/i/b")}, "need 2048 MiB in /i"},
 		{2 << 30, []hypervisor.Disk{thin}, ""},
 		{1 << 30, []hypervisor.Disk{thin}, "need 1.1 GiB"},
 		{2 << 30, []hypervisor.Disk{disk("/other/a")}, "storage pool"},

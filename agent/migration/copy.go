@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/internal/measure"
 	"headroom/planner/negotiate"
 )
 
@@ -154,9 +155,9 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 			"Migrate the VM again when the others have ended", len(others)+1)
 	case isMirroring(p):
 		return fmt.Sprintf("the copy of its disks does not converge and is aborted: for %s the VM has written as fast as the network "+
-			"carries it (%.0f MiB/s). Migrate it when it writes less, or shut it down and use --offline. With --allow-throttling and current "+
+			"carries it (%s). Migrate it when it writes less, or shut it down and use --offline. With --allow-throttling and current "+
 			"versions on both hosts, its writes wait for the copy, but QEMU can crash if that copy is aborted",
-			stalled.Round(time.Second), c.speed/(1<<20))
+			stalled.Round(time.Second), measure.CopySpeed(c.speed))
 	}
 	remedy := "--allow-throttling or a longer --max-downtime"
 	if m.opts.AutoConverge || r.Tuning.AllowThrottling {
@@ -168,7 +169,7 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 		remedy += ". With --allow-throttling, QEMU can crash if the copy of the disks is aborted"
 	}
 	return fmt.Sprintf("the copy does not converge and is aborted: for %s the VM has changed its memory as fast as "+
-		"the network carries it (%.0f MiB/s). Migrate or drain with %s", stalled.Round(time.Second), c.speed/(1<<20), remedy)
+		"the network carries it (%s). Migrate or drain with %s", stalled.Round(time.Second), measure.CopySpeed(c.speed), remedy)
 }
 
 // listOtherCopies returns the running copies that share this host's link with the copy of a VM.

@@ -13,6 +13,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/redact"
 	"headroom/agent/vms"
 	"headroom/bpf"
@@ -164,6 +165,7 @@ func (s *Source) hostStatus(v *View, outlook planner.Outlook) api.Host {
 		Leases: len(host.Leases), Incoming: len(host.Incoming), Outgoing: len(host.Outgoing),
 	}
 	out.VMs, out.Containers = host.CountGuests()
+	out.Hardware = view.DescribeHardware(v.DescribeMachine())
 	out.MemoryUse = describeMemory(host)
 	if p := v.Measured.CPUPressure; p != nil {
 		out.PSICPUSome10 = 100 * p.Some10

@@ -15,6 +15,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/agentless"
+	"headroom/internal/measure"
 	"headroom/tests/proxmox"
 )
 
@@ -105,7 +106,7 @@ func checkAgainstReplies(t *testing.T, snapshot proxmox.Snapshot, r *recordedRep
 		for _, row := range readList("/nodes/" + host.Host + "/rrddata?cf=AVERAGE&timeframe=month") {
 			peak = max(peak, row.CPU)
 		}
-		stated := display.IfKnown(host.PeakCPUUse, display.Percent)
+		stated := display.IfKnown(host.PeakCPUUse, measure.Percent)
 		t.Logf("%s: stated %s, recorded %.1f %%", host.Host, stated, 100*peak)
 		switch {
 		case peak == 0 && (host.PeakCPUUse != nil || !r.isUncertain()):

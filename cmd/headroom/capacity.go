@@ -194,7 +194,7 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 }
 
 func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
-	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE", "GUEST MEMORY USED", "NEEDED", "ALLOCATED")
+	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE", "MEMORY USED", "NEEDED", "ALLOCATED")
 	var homeless []string
 	for i, l := range append(c.Hosts, c.Zones...) {
 		drains := ""
@@ -212,7 +212,7 @@ func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
 		}
 		memory := historytext.DescribeMemory(l.Memory)
 		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), fits, display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()),
-			memory.Used, memory.Needed, memory.Allocated)
+			display.UsedShare(l.Hardware), memory.Needed, memory.Allocated)
 
 		if l.FitsAtMeasuredUse && !verbose {
 			l.Drain, l.Homeless = nil, slices.DeleteFunc(slices.Clone(l.Homeless), func(vm api.HomelessVM) bool { return !vm.IsBound })

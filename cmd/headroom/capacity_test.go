@@ -90,7 +90,7 @@ func TestPlaceAndReserve(t *testing.T) {
 	clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{
 		{Command: "place --like DB1 --anti-affinity db1", Code: cli.ExitOK, Says: "not hv2: must not share a host with db1"},
 		{Command: "place --like bd1", Code: cli.ExitNotFound, Says: "did you mean db1?"},
-		{Command: "place --size small", Code: cli.ExitConflict, Says: "hv1: needs 1024 MiB of memory, 448 MiB are free"},
+		{Command: "place --size small", Code: cli.ExitConflict, Says: "hv1: needs 1 GiB of memory, 448 MiB are free"},
 		{Command: "place --vcpus 1", Code: cli.ExitUsage, Says: "virtual CPUs and memory"},
 		{Command: "place --like db1 --reserve", Code: cli.ExitUsage, Says: "give the VM's name"},
 		{Command: "place many --vcpus 1 --memory 300M --count 3 --reserve", Code: cli.ExitConflict, Says: "only 2 of the 3 VMs can be placed"},

@@ -26,9 +26,11 @@ many more VMs of each size it could take, and its migrations. The agent of this 
 all others in parallel. A host that does not answer within 4 seconds is shown with the
 reason.
 
-PEAK(P90) is the 90th percentile of the forecast peak demand in the next minutes. MEMORY is
-how much of the usable memory is allocated to VMs. With --json the output also includes the
-VMs and the forecasts of the next day.`,
+PEAK(P90) is the 90th percentile of the forecast peak demand in the next minutes. It
+compares with the usable CORES: a core's second thread adds a quarter, and the host's reserve
+is deducted. MEMORY-USED is that of the whole host, as free shows it. ALLOCATED is how much of
+the memory that is usable for VMs they have. With --json the output also includes the VMs and
+the forecasts of the next day.`,
 		Example: "  headroom cluster\n  headroom cluster --json | jq '.hosts[] | select(.overview.contention) | .name'",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,7 +49,7 @@ VMs and the forecasts of the next day.`,
 }
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
-	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY(ALLOC/USED)", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
+	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY-USED", "ALLOCATED", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
 	hosts := display.DescribeHosts(&c, time.Now())
 	slices.SortStableFunc(hosts, func(a, b display.Host) int { return natural.Compare(a.Name, b.Name) })
 	for _, h := range hosts {
@@ -58,7 +60,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 				note = h.Notes[0].String()
 			}
 			cli.WriteRow(w, h.Name, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent,
-				display.Absent, note)
+				display.Absent, display.Absent, note)
 			continue
 		}
 		slots := display.Slots(o.Slots)
@@ -70,8 +72,9 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			contention = "unknown"
 		}
 		cli.WriteRow(w, h.Name, display.GuestCell(o.VMCount, o.ContainerCount),
-			display.DemandCell(o), display.OptionalCores(display.Peak(o)), display.Cores(o.UsableCores),
-			display.MemoryUse(o.MemoryUse), contention, slots, o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
+			display.DemandCell(o), display.OptionalCores(display.Peak(o)), display.CoresCell(o),
+			display.UsedMemory(o.Hardware), display.AllocatedShare(o.MemoryUse),
+			contention, slots, o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		cli.WriteRow(w)

@@ -13,6 +13,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/redact"
 	"headroom/cmd/headroom/internal/cli"
+	"headroom/internal/measure"
 )
 
 // configCmd checks and shows configuration files.
@@ -64,8 +65,8 @@ func (c *configCmd) check(path string, cfg config.Config) error {
 		cli.WriteRow(c.out, "warning: "+w.Error())
 	}
 	if !slices.Contains(cfg.UnsetLimits(), "high") {
-		cli.WriteRow(c.out, fmt.Sprintf("note: planner.high switches load balancing off on hosts below %.0f %% load; "+
-			"to fill hosts further in one drain, use `headroom drain --force` instead", 100*cfg.Planner.High))
+		cli.WriteRow(c.out, fmt.Sprintf("note: planner.high switches load balancing off on hosts below %s load; "+
+			"to fill hosts further in one drain, use `headroom drain --force` instead", measure.Percent(cfg.Planner.High)))
 	}
 
 	switch {

@@ -16,6 +16,7 @@ import (
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/measure"
 	"headroom/planner/negotiate"
 )
 
@@ -215,7 +216,7 @@ func learnedLine(l api.Learned) string {
 			text += fmt.Sprintf("; and %d more peers", len(l.Links)-i)
 			break
 		}
-		text += fmt.Sprintf("; %.0f MiB/s to %s", e.MiBPerS, e.Peer)
+		text += fmt.Sprintf("; %s to %s", measure.CopySpeed(e.MiBPerS*(1<<20)), e.Peer)
 	}
 	return text + fmt.Sprintf("; %d of %d migrations failed in the last 24 hours.", l.RecentFailed, l.RecentMigrations)
 }

@@ -15,6 +15,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/forecasttext"
+	"headroom/internal/measure"
 )
 
 // forecastCmd shows the forecast of one VM.
@@ -226,7 +227,7 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 func formatQuantiles(q []float64) []string {
 	out := make([]string, len(q))
 	for i, v := range q {
-		out[i] = display.Cores(v)
+		out[i] = measure.Cores(v)
 	}
 	return out
 }

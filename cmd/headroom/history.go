@@ -18,6 +18,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/measure"
 )
 
 // historyRows is about how many steps a table has unless --step is given.
@@ -139,7 +140,7 @@ func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
 		return c.printCSV(historytext.ListTimelineRecords(&t), t.Missing)
 	}
 	return c.printResult(t, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, display.Memory(t.MemoryMiB),
+		cli.WriteRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, measure.Size(t.MemoryMiB),
 			display.Period(t.From, t.To), display.Seconds(t.StepS)))
 		writeTimeline(w, &t)
 		writeTables(w, historytext.TabulateMigrations(t.Migrations))

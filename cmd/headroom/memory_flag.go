@@ -13,6 +13,7 @@ import (
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // leastPlainMiB is the least number without a unit that is taken for MiB. Who writes less means GiB.
@@ -86,7 +87,7 @@ func (m *memoryFlag) takeUnit(args []string) ([]string, error) {
 // describeSize repeats an amount in MiB, and in GiB if it is so large.
 func describeSize(mib float64) string {
 	if mib < 1024 {
-		return display.MiB(mib) + " MiB"
+		return measure.Size(mib)
 	}
-	return fmt.Sprintf("%.4g GiB (%s MiB)", mib/1024, display.MiB(mib))
+	return measure.Size(mib) + " (" + measure.ExactSize(mib) + ")"
 }

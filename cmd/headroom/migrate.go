@@ -15,6 +15,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // maxClockLead is how far the clock of an operator's machine may be ahead of a host's.
@@ -133,7 +134,7 @@ func (c *migrateCmd) writeStarted(w *tabwriter.Writer, vm string, r api.MigrateR
 	cli.WriteRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", vm, cmp.Or(r.To, "a host that the agent chooses"),
 		r.Attempt, "watch it with "+c.findTarget().quoteCommand("migrations")+" or "+c.findTarget().quoteCommand("events --follow")))
 	if r.Method == "" || r.Bytes > 0 {
-		fmt.Fprintf(w, "copying %.1f GiB will take %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
+		fmt.Fprintf(w, "copying %s will take %s\n", measure.Bytes(r.Bytes), describeCopyTime(r.CopyS))
 	}
 }
 
@@ -217,7 +218,7 @@ func describeSpeed(m api.Migration) string {
 	if m.SpeedBps == nil {
 		return ""
 	}
-	return fmt.Sprintf(" at %.1f MiB/s", *m.SpeedBps/(1<<20))
+	return " at " + measure.CopySpeed(*m.SpeedBps)
 }
 
 func migrationSummary(m api.Migration) string {

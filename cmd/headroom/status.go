@@ -14,6 +14,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/rebootcheck"
 	"headroom/internal/storagetext"
 )
@@ -160,7 +161,7 @@ func counterRows(w io.Writer, s *api.Status) {
 		cli.WriteRow(w, "Gossip:", fmt.Sprintf("at most one digest every %.0f s; %d sent, %d delayed, longest queue %d; health score %d (0 is best)",
 			m.DigestIntervalS, m.DigestsSent, m.DigestsDelayed, m.QueueDepthPeak, m.HealthScore))
 	}
-	cli.WriteRow(w, "Agent overhead:", fmt.Sprintf("%.2f %% of one CPU, %.0f MiB, %d goroutines", s.Self.CPUPercent, s.Self.RSSMiB, s.Self.Goroutines))
+	cli.WriteRow(w, "Agent overhead:", fmt.Sprintf("%.2f %% of one CPU, %s, %d goroutines", s.Self.CPUPercent, measure.Size(s.Self.RSSMiB), s.Self.Goroutines))
 	cli.WriteRow(w, "Next day:", fmt.Sprintf("forecast for %d of %d VMs, with %.2f %% of one CPU", s.Self.FarForecasts,
 		s.Host.VMs+s.Host.Containers, s.Self.FarCPUPercent))
 }
@@ -239,8 +240,14 @@ func hostRows(w *tabwriter.Writer, h api.Host, isBlind bool) {
 		cli.WriteRow(w, "CPU demand:", "not measured yet")
 		return
 	}
-	cli.WriteRow(w, "CPU demand:", display.DescribeDemand(h)+"; may move VMs away above "+display.Cores(h.HighCores))
-	cli.WriteRow(w, "Memory:", memoryLine(h))
+	if h.Hardware != nil {
+		cli.WriteRow(w, "CPU:", cpuLine(h))
+	}
+	cli.WriteRow(w, "CPU demand:", display.DescribeDemand(h)+"; may move VMs away above "+measure.Cores(h.HighCores))
+	if h.Hardware != nil {
+		cli.WriteRow(w, "Memory used:", h.Hardware.DescribeMemoryUse()+"; "+measure.Size(h.MemoryFree)+" are available for VMs")
+	}
+	cli.WriteRow(w, "Guest memory:", memoryLine(h))
 	if line := overcommitLine(h.MemoryUse); line != "" {
 		cli.WriteRow(w, "Overcommit:", line)
 	}
@@ -261,17 +268,26 @@ func hostRows(w *tabwriter.Writer, h api.Host, isBlind bool) {
 	}
 }
 
+// cpuLine relates the host's own cores to those in which demand is counted.
+func cpuLine(h api.Host) string {
+	own := cmp.Or(h.Hardware.Cores, h.Hardware.Threads)
+	if measure.Cores(float64(own)) == measure.Cores(h.CPUCores) {
+		return h.Hardware.DescribeCPU()
+	}
+	return h.Hardware.DescribeCPU() + "; VMs can get the work of " + measure.Cores(h.CPUCores) + " cores"
+}
+
 func memoryLine(h api.Host) string {
 	u := h.MemoryUse
 	if u == nil {
-		return fmt.Sprintf("%s of %s free", display.Memory(h.MemoryFree), display.Memory(h.MemoryMiB))
+		return fmt.Sprintf("%s of %s free", measure.Size(h.MemoryFree), measure.Size(h.MemoryMiB))
 	}
 
-	text := u.DescribeShares() + " of " + display.Memory(u.UsableMiB)
+	text := measure.Size(u.UsableMiB) + " usable: " + u.DescribeShares()
 	if u.NeededMiB != nil {
-		text += "; the guests may need " + display.Memory(*u.NeededMiB)
+		text += "; the guests may need " + measure.Size(*u.NeededMiB)
 	}
-	return text + "; the kernel reports " + display.Memory(h.MemoryFree) + " available"
+	return text
 }
 
 // overcommitLine compares the allocation with the operator's own, if either exceeds the host's memory.
@@ -281,7 +297,7 @@ func overcommitLine(u *api.MemoryUse) string {
 	}
 
 	return fmt.Sprintf("%s of the installed %s are allocated; %s without headroom's migrations",
-		display.Percent(u.AllocatedMiB/u.InstalledMiB), display.Memory(u.InstalledMiB), display.Percent(*u.OperatorMiB/u.InstalledMiB))
+		measure.Percent(u.AllocatedMiB/u.InstalledMiB), measure.Size(u.InstalledMiB), measure.Percent(*u.OperatorMiB/u.InstalledMiB))
 }
 
 func forecastLine(h api.Host) string {
@@ -303,7 +319,7 @@ func quantileText(f api.Forecast) string {
 	var parts []string
 	for i, level := range f.Levels {
 		if i < len(f.Peak) && (level == 0.5 || level == 0.9 || level == 0.99) {
-			parts = append(parts, fmt.Sprintf("P%.0f %s", level*100, display.Cores(f.Peak[i])))
+			parts = append(parts, fmt.Sprintf("P%.0f %s", level*100, measure.Cores(f.Peak[i])))
 		}
 	}
 	return strings.Join(parts, ", ") + " " + f.Unit

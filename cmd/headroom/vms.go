@@ -17,6 +17,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/natural"
 )
 
@@ -168,12 +169,15 @@ func describeBusy(v *api.VM) string {
 }
 
 func vmCells(v *api.VM) []string {
-	used, wait, note := display.Cores(v.UsedCores), display.Cores(v.WaitCores), describeBusy(v)
+	used, wait, note := measure.Cores(v.UsedCores), measure.Cores(v.WaitCores), describeBusy(v)
 	if !v.Measured {
 		used, wait, note = display.Absent, display.Absent, v.Why
 	}
 	if v.IsContainer {
-		note = strings.TrimSuffix("container, peak "+display.Memory(v.PeakMemoryMiB)+"; "+note, "; ")
+		note = strings.TrimSuffix("container, peak "+measure.Size(v.PeakMemoryMiB)+"; "+note, "; ")
+	}
+	if !v.IsContainer && display.ExceedsVCPUs(v.PeakP90Cores, v.VCPUs) {
+		note = joinNotes(note, "peak includes QEMU's threads")
 	}
 	if v.IsAtIOLimit {
 		note = joinNotes(note, "at its I/O limit")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/internal/measure"
 )
 
 const (
@@ -41,6 +42,11 @@ func ListRows(pools []api.StoragePool) (rows []Row) {
 	return rows
 }
 
+// NewShareRow returns the row of a nearly full storage of which only the used share is known.
+func NewShareRow(name, host string, used float64) Row {
+	return Row{Pool: name, Host: cmp.Or(host, sharedHost), Used: measure.Percent(used), Free: absent, Growth: absent, FullIn: absent, IsLow: true}
+}
+
 var causeTexts = map[api.SpaceCause]string{
 	api.SpaceNoAnswer:    " (no answer)",
 	api.SpaceNoAccess:    " (no access)",
@@ -54,7 +60,7 @@ func newUnknownRow(pool *api.StoragePool) Row {
 
 func newRow(name, host string, s *api.StorageSpace) Row {
 	row := Row{Pool: name, Host: cmp.Or(host, sharedHost), Free: formatFree(s), FullIn: absent, IsLow: s.IsLow}
-	row.Used = formatShare(s) + " of " + formatBytes(s.CapacityBytes)
+	row.Used = formatShare(s) + " of " + measure.Bytes(s.CapacityBytes)
 	switch growth := s.GrowthBytesPerDay; {
 	case growth == nil:
 		row.Growth = "not known yet"
@@ -74,7 +80,7 @@ func newRow(name, host string, s *api.StorageSpace) Row {
 // DescribeSpace continues a sentence whose subject is a pool or its metadata.
 func DescribeSpace(s *api.StorageSpace) string {
 	if s.IsFull {
-		return fmt.Sprintf("is full (%s of %s used)", formatBytes(s.UsedBytes), formatBytes(s.CapacityBytes))
+		return fmt.Sprintf("is full (%s of %s used)", measure.Bytes(s.UsedBytes), measure.Bytes(s.CapacityBytes))
 	}
 	text := fmt.Sprintf("is %s full (%s free)", formatShare(s), formatFree(s))
 	if s.FullInS > 0 && s.GrowthBytesPerDay != nil && s.UsedBytes < s.CapacityBytes {
@@ -87,7 +93,7 @@ func DescribeSpace(s *api.StorageSpace) string {
 func DescribePool(pool *api.StoragePool) string {
 	text := "storage pool " + pool.Name + " " + DescribeSpace(&pool.Data)
 	if pool.StaleBytes > 0 {
-		text += "; `headroom images prune` frees " + formatBytes(pool.StaleBytes) + " of stale copies"
+		text += "; `headroom images prune` frees " + measure.Bytes(pool.StaleBytes) + " of stale copies"
 	}
 	var named []string
 	for _, vm := range pool.GrowingVMs {
@@ -103,19 +109,11 @@ func formatShare(s *api.StorageSpace) string {
 	return fmt.Sprintf("%.0f %%", math.Floor(100*float64(s.UsedBytes)/float64(s.CapacityBytes)))
 }
 
-func formatFree(s *api.StorageSpace) string { return formatBytes(max(0, s.CapacityBytes-s.UsedBytes)) }
-
-func formatGrowth(bytesPerDay int64) string { return formatBytes(bytesPerDay) + "/day" }
-
-func formatBytes(bytes int64) string {
-	const step = 1024
-	value := float64(bytes) / step
-	prefixes := "KMGTPE"
-	for ; value >= step; value /= step {
-		prefixes = prefixes[1:]
-	}
-	return fmt.Sprintf("%.1f %ciB", value, prefixes[0])
+func formatFree(s *api.StorageSpace) string {
+	return measure.Bytes(max(0, s.CapacityBytes-s.UsedBytes))
 }
+
+func formatGrowth(bytesPerDay int64) string { return measure.Bytes(bytesPerDay) + "/day" }
 
 func formatTimeLeft(seconds int64) string {
 	const secondsPerHour, hoursPerDay = 60 * 60, 24

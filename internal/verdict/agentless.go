@@ -6,6 +6,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/internal/agentless"
+	"headroom/internal/measure"
 )
 
 // JudgeAgentlessFailover is api.Capacity.JudgeFailover for an assessment, whose assumptions agents may refute.
@@ -27,7 +28,7 @@ func JudgeAgentlessRisks(result *agentless.Result, withReport bool) api.Verdict 
 	var r risks
 	r.addCapacity(&capacity)
 	for _, s := range found.FullStorages {
-		r.addStorageState(api.CauseStorageSpaceLow, s.Name, s.Host, fmt.Sprintf("is %.0f %% full", 100*s.UsedShare))
+		r.addStorageState(api.CauseStorageSpaceLow, s.Name, s.Host, fmt.Sprintf("is %s full", measure.Percent(s.UsedShare)))
 	}
 	if !withReport {
 		return api.NewVerdict(r...)
@@ -48,7 +49,7 @@ func (r *risks) addSaturation(hosts []api.HostBalance) {
 	var full []string
 	for _, h := range hosts {
 		if h.PeakCPUUse != nil && *h.PeakCPUUse >= saturated {
-			full = append(full, fmt.Sprintf("%s (%.0f %%)", h.Host, 100**h.PeakCPUUse))
+			full = append(full, fmt.Sprintf("%s (%s)", h.Host, measure.Percent(*h.PeakCPUUse)))
 		}
 	}
 

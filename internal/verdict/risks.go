@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/internal/measure"
 	"headroom/internal/plural"
 	"headroom/internal/storagetext"
 )
@@ -210,7 +211,7 @@ func (r *risks) addIncidents(report *api.ClusterReport, a *api.Assessment) {
 
 	worst := incidents[0]
 	resource := api.RunwayTrend{Resource: worst.Resource}.Name()
-	text := fmt.Sprintf("%s on %s lost %.0f %% of its time to %s contention", worst.Name, worst.Host, 100*worst.Share, resource)
+	text := fmt.Sprintf("%s on %s lost %s of its time to %s contention", worst.Name, worst.Host, measure.Percent(worst.Share), resource)
 	if worst.LastedS > 0 {
 		text += " for " + plural.Count(int(worst.LastedS/60+0.5), "minute")
 	}

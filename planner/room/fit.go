@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/internal/measure"
 	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/internal/lists"
@@ -57,9 +58,10 @@ func (p *packing) explainHost(u *unit, h *host) string {
 		r += " (" + CutText(b.Name(), maxText) + ")"
 	}
 	if u.fill == 0 {
-		return fmt.Sprintf("would be short of %s for more than %.0f %% of the time", r, 100*shortShare)
+		return fmt.Sprintf("would be short of %s for more than %s of the time", r, measure.Percent(shortShare))
 	}
-	return fmt.Sprintf("would have a %s load of %.0f %%; the limit is %.0f %%", r, 100*loadWith(&h.withSummedLoad().load, &u.demand, &b), 100*u.fill)
+	return fmt.Sprintf("would have a %s load of %s; the limit is %s",
+		r, measure.Percent(loadWith(&h.withSummedLoad().load, &u.demand, &b)), measure.Percent(u.fill))
 }
 
 // explainChange says why a unit goes to another host than in an earlier plan; empty: it does not.

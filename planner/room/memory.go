@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner"
 )
 
@@ -178,7 +179,8 @@ func (h *host) describeMemory(n *planner.Need) string {
 	if n.HugePageKiB > 0 {
 		kind = fmt.Sprintf("memory in pages of %d KiB", n.HugePageKiB)
 	}
-	text := fmt.Sprintf("needs %.0f MiB of %s, %.0f MiB are free", n.Memory, kind, max(0, h.memoryLeft(n.HugePageKiB, n)+n.Memory))
+	needed, free := measure.Sizes(n.Memory, max(0, h.memoryLeft(n.HugePageKiB, n)+n.Memory))
+	text := fmt.Sprintf("needs %s of %s, %s are free", needed, kind, free)
 	if n.HugePageKiB == 0 && h.free[0] < 0 && h.Unneeded == nil {
 		text += ": its VMs have more than planner.memory_overcommit allows"
 	}

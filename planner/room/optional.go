@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner"
 	"headroom/planner/internal/risk"
 )
@@ -17,7 +18,7 @@ func (u *unit) whyHarmful(h *host) string {
 		return CutText(h.Avoided, maxText)
 	}
 	if h.RecurringMemory > 0 && h.memoryLeft(0, u.needs...) < h.RecurringMemory {
-		return fmt.Sprintf("needs %.0f MiB of its free memory for peaks of its own processes", h.RecurringMemory)
+		return fmt.Sprintf("needs %s of its free memory for peaks of its own processes", measure.Size(h.RecurringMemory))
 	}
 	slowdown := u.from.rules.CoresPerCore(h.CoreSpeed)
 	for _, n := range u.needs {

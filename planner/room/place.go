@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"headroom/internal/measure"
 	"headroom/planner"
 	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
@@ -161,12 +162,13 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	if len(week) > 0 {
 		out.Cores = float64(week[len(week)*95/100]) / o.scale
 	}
-	out.Reason = fmt.Sprintf("adds a risk of %.0f core-seconds; the host peaks at %.0f %% and keeps %.1f GiB free", o.risk, 100*after.peak, out.MemoryLeft/1024)
+	out.Reason = fmt.Sprintf("adds a risk of %.0f core-seconds; the host peaks at %s and keeps %s free",
+		o.risk, measure.Percent(after.peak), measure.Size(out.MemoryLeft))
 	if b, isShort := findShortage(&o.load, mean); isShort {
 		out.Lacks = b.Resource.String()
 		out.Reason += "; it will be short of " + out.Lacks
 	} else if after.peak > 1 {
-		out.Reason += fmt.Sprintf("; it will be overloaded at that peak, for less than %.0f %% of the time", 100*shortShare)
+		out.Reason += fmt.Sprintf("; it will be overloaded at that peak, for less than %s of the time", measure.Percent(shortShare))
 	}
 	if why := o.whyNoCoresForSlot(out.Cores); why != "" {
 		out.Reason += "; it would hold no slot for the VM, which " + why

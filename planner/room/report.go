@@ -71,6 +71,8 @@ type Sheet struct {
 	SpareVoters *int `json:"spare_voters,omitempty"`
 	// Votes are as in platform.HostInfo. The packing ignores them.
 	Votes voting.Tally `json:"votes,omitzero"`
+	// Machine is empty if its agent is too old to report it.
+	Machine Machine `json:"machine,omitzero"`
 	// Power is nil if its agent is too old to know of sleep.
 	Power *Power `json:"power,omitempty"`
 }

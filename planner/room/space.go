@@ -3,6 +3,7 @@ package room
 import (
 	"fmt"
 
+	"headroom/internal/measure"
 	"headroom/planner"
 )
 
@@ -60,7 +61,8 @@ func (c *Cluster) whyNoSpace(h *host, more ...*planner.Need) string {
 	}
 	for _, pool := range all {
 		if usable := float64(max(0, pool.Usable)); needed[pool.Key] > usable {
-			return fmt.Sprintf("%s has %.0f MiB of usable space, and %.0f MiB are needed", CutText(pool.Path, maxText), usable/mib, needed[pool.Key]/mib)
+			has, needs := measure.Sizes(usable/mib, needed[pool.Key]/mib)
+			return fmt.Sprintf("%s has %s of usable space, and %s are needed", CutText(pool.Path, maxText), has, needs)
 		}
 	}
 	return ""

@@ -50,7 +50,7 @@ var safetySituations = []Situation{
 		home: "h1", requests: 1,
 		play: inOrder(
 			changeState(func(s *state) { s.freeSpace, s.copyTime = 1<<30, 5*time.Second }),
-			expectOutput("h0", "drain --with-disks --dry-run", "922 MiB of usable space, and 1200 MiB are needed"),
+			expectOutput("h0", "drain --with-disks --dry-run", "922 MiB of usable space, and 1.2 GiB are needed"),
 			expectOutput("h0", "migrate web h1 --with-disks", "h1"),
 			isRequested,
 			expectOutput("h0", "drain --with-disks --wait --timeout 25s", "(?s)322 MiB are usable.*not empty"),

@@ -109,7 +109,7 @@ func TestReliefStatesItsWorstCase(t *testing.T) {
 			t.Fatal("no VM has left the overloaded host")
 		}
 
-		const worstCase = "it would lack 15.0 GiB, and the kernel could kill a VM" // 76 GiB, of which 61 are usable
+		const worstCase = "it would lack 15 GiB, and the kernel could kill a VM" // 76 GiB, of which 61 are usable
 		first := p.ListSuccessfulMigrations()[0]
 		if !strings.Contains(first.Why, worstCase) || !strings.Contains(first.Summary, worstCase) {
 			t.Errorf("reason: %s\nsummary: %s", first.Why, first.Summary)

@@ -88,7 +88,7 @@ func TestDrainOffersOvercommitAndTheExcessEnds(t *testing.T) {
 		source := p.Hosts[1]
 
 		offer := strings.Join(source.AskDryRun("force=true").Explain(), " ")
-		if !strings.Contains(offer, "With --overcommit, 4 more") || !strings.Contains(offer, "hv3 would lack 11.0 GiB (118 % allocated, 52 % used)") {
+		if !strings.Contains(offer, "With --overcommit, 4 more") || !strings.Contains(offer, "hv3 would lack 11 GiB (118 % allocated, 52 % used by guests)") {
 			t.Errorf("the dry run says: %s", offer)
 		}
 		if source.Drain(api.DrainRequest{Force: true}).Done() || p.hasOvercommitted() {
@@ -123,12 +123,12 @@ func TestGuestsReturnToTheirOvercommittedHost(t *testing.T) {
 func TestMigrateOffersOvercommit(t *testing.T) {
 	runGuestSets(t, "advise", 0, halfEmpty(7, 7), func(p *memoryPlay) {
 		_, err := Try[api.MigrateReply](p.Hosts[0], "POST /vms/hv1-0/migrate", api.MigrateRequest{})
-		if err == nil || !strings.Contains(err.Error(), "--overcommit: the host would lack 3.0 GiB") {
+		if err == nil || !strings.Contains(err.Error(), "--overcommit: the host would lack 3 GiB") {
 			t.Errorf("without consent: %v", err)
 		}
 
 		reply := Ask[api.MigrateReply](p.Hosts[0], "POST /vms/hv1-0/migrate", api.MigrateRequest{Overcommit: true})
-		if !strings.Contains(reply.WorstCase, "it would lack 3.0 GiB") {
+		if !strings.Contains(reply.WorstCase, "it would lack 3 GiB") {
 			t.Errorf("with consent, the worst case is %q", reply.WorstCase)
 		}
 

@@ -147,7 +147,7 @@ func TestDryRunLeadsWithFullMemory(t *testing.T) {
 	runHosts(t, "advise", []HostSpec{newFilledHost("hv1", 2, 15.5), newFilledHost("hv2", 2, 15.5)}, func(s *Site, hv []*Host) {
 		plan := hv[0].AskDryRun("")
 		text := plan.Now.Describe() + ". " + strings.Join(plan.Explain(), " ")
-		for _, want := range []string{"up to 97 % of their memory and ", "% of their CPU", "2.0 GiB on hv2"} {
+		for _, want := range []string{"up to 97 % of their memory and ", "% of their CPU", "2 GiB on hv2"} {
 			if !strings.Contains(text, want) {
 				s.T.Errorf("%q is not in %q", want, text)
 			}

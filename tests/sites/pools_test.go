@@ -30,7 +30,7 @@ func TestGrowingVMIsNamedAndLeavesItsPool(t *testing.T) {
 		}
 		time.Sleep(10 * time.Minute)
 		problems := s.Hosts[1].listSpaceProblems()
-		if len(problems) != 1 || !strings.HasSuffix(problems[0].Text, "full in 6 days; fastest-growing VMs: db (3.0 GiB/day)") {
+		if len(problems) != 1 || !strings.HasSuffix(problems[0].Text, "full in 6 days; fastest-growing VMs: db (3 GiB/day)") {
 			s.T.Fatalf("%+v", problems)
 		}
 		namesCopy := func(p api.HealthProblem) bool { return strings.HasSuffix(p.Text, "migrating db with its local disks") }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"headroom/internal/measure"
 )
 
 const (
@@ -190,7 +192,7 @@ func (s *sharedStorage) listVictims(withLoss bool) string {
 	for _, vm := range s.Victims {
 		text := vm.formatName()
 		if withLoss {
-			text += fmt.Sprintf(" (%.0f %%)", 100*min(1, vm.Loss))
+			text += fmt.Sprintf(" (%s)", measure.Percent(min(1, vm.Loss)))
 		}
 		parts = append(parts, text)
 	}
@@ -220,8 +222,8 @@ func (vm StorageVM) formatName() string { return cleanName(vm.Name) + " on " + v
 
 func (vm StorageVM) formatRates() string {
 	text := fmt.Sprintf("%.0f IOPS", vm.IOPS)
-	if megabytes := vm.BytesPerSecond / 1e6; megabytes >= 1 {
-		text += fmt.Sprintf(", %.0f MB/s", megabytes)
+	if vm.BytesPerSecond >= 1e6 {
+		text += ", " + measure.Rate(vm.BytesPerSecond)
 	}
 	return text
 }

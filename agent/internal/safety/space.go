@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"headroom/agent/platform"
+	"headroom/internal/measure"
 )
 
 // A copy leaves this much of a pool to the guests that already use it.
@@ -41,16 +42,9 @@ func CheckFit(pool string, needed, usable int64) error {
 	if needed <= usable {
 		return nil
 	}
-	return fmt.Errorf("its disks need %s in %s, where %s are usable after the reserve and other migrations: free space there",
-		FormatBytes(needed), pool, FormatBytes(usable))
-}
 
-// FormatBytes formats an amount of pool space.
-func FormatBytes(n int64) string {
-	if n < 1<<30 {
-		return fmt.Sprintf("%.0f MiB", float64(n)/(1<<20))
-	}
-	return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
+	needs, has := measure.Sizes(float64(needed)/(1<<20), float64(usable)/(1<<20))
+	return fmt.Errorf("its disks need %s in %s, where %s are usable after the reserve and other migrations: free space there", needs, pool, has)
 }
 
 // ClaimSpace records that a disk is copied into the destination's pool of the same name.

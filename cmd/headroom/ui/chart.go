@@ -9,7 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
-	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // plot maps times and cores to the coordinates of a picture.
@@ -120,7 +120,7 @@ type curves struct {
 func newCurves(p plot, history, next api.Curve, capacity float64, now time.Time) curves {
 	p.Most = capacity * 1.25
 	c := curves{plot: p, CapY: p.y(capacity)}
-	c.Levels = p.listLevels(capacity, display.RoughCores)
+	c.Levels = p.listLevels(capacity, measure.RoughCores)
 	known := upToNow(p.runs(history, history.Cores), history.StepS, now)
 	c.History, c.HistoryLine = p.area(known), p.line(known)
 	median, high := startNow(p.runs(next, next.Cores), now), startNow(p.runs(next, next.P90), now)

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // clusterChart shows hosts over the same time, one below the other, and migrations as
@@ -32,7 +33,7 @@ type chartRow struct {
 	curves
 	Y      float64 // top of the row
 	Use    string  // "2.1 of 4 cores"
-	Memory string  // "88 % of 256 GiB"; empty: not known
+	Memory string  // "88 % of 256 GiB used"; empty: not known
 	Slots  []api.Slot
 	Clip   string // the ID of what cuts off everything below the capacity line
 }
@@ -81,9 +82,9 @@ func newClusterChart(l layout, hosts []display.Host, s span, now time.Time) clus
 		row.Top, row.Bottom = row.Y+l.plotTop, row.Y+l.plotTop+l.plot
 		if v := h.Overview; v != nil && !l.lanes {
 			row.curves = newCurves(row.plot, endWithDemand(v), s.next(v.Soon, v.Day), v.UsableCores, now)
-			row.Use = fmt.Sprintf("%s of %s cores", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores))
-			if v.MemoryUse != nil {
-				row.Memory = display.Percent(v.MemoryUse.Share()) + " of " + display.Memory(v.MemoryUse.UsableMiB)
+			row.Use = fmt.Sprintf("%s of %s usable cores", measure.RoughCores(v.DemandCores), measure.RoughCores(v.UsableCores))
+			if v.Hardware != nil {
+				row.Memory = v.Hardware.DescribeMemoryUse() + " used"
 			}
 			row.Slots = v.Slots[:min(3, len(v.Slots))]
 		}

@@ -13,6 +13,7 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/ruletext"
 )
 
@@ -179,12 +180,12 @@ func describeQuality(f api.Forecast) string {
 	}
 	var parts []string
 	if f.Coverage != nil {
-		parts = append(parts, fmt.Sprintf("The demand stayed below the forecast's 95th percentile in %.0f %% of the cases.", 100**f.Coverage))
+		parts = append(parts, fmt.Sprintf("The demand stayed below the forecast's 95th percentile in %s of the cases.", measure.Percent(*f.Coverage)))
 	}
 	if f.Skill != nil {
 		switch {
 		case *f.Skill > 0.02:
-			parts = append(parts, fmt.Sprintf("The forecast error is %.0f %% smaller than with the assumption of constant demand.", 100**f.Skill))
+			parts = append(parts, fmt.Sprintf("The forecast error is %s smaller than with the assumption of constant demand.", measure.Percent(*f.Skill)))
 		default:
 			parts = append(parts, "The forecasts are about as accurate as the assumption of constant demand.")
 		}

@@ -10,6 +10,7 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/natural"
 )
 
@@ -99,7 +100,7 @@ type clusterTotals struct {
 }
 
 func sumCluster(c *api.Cluster) (t clusterTotals) {
-	var demand, cores, allocated, used, memory float64
+	var demand, cores, allocated, usable, used, memory float64
 	isMemoryKnown, isUseKnown := true, true
 	for _, h := range c.Hosts {
 		v := h.Overview
@@ -111,17 +112,18 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 		t.Containers += v.ContainerCount
 		demand += v.DemandCores
 		cores += v.UsableCores
+		if v.Hardware == nil {
+			isUseKnown = false
+		} else {
+			used += v.Hardware.MemoryUse * v.Hardware.MemoryMiB
+			memory += v.Hardware.MemoryMiB
+		}
 		if v.MemoryUse == nil {
 			isMemoryKnown = false
 			continue
 		}
 		allocated += v.MemoryUse.AllocatedMiB
-		memory += v.MemoryUse.UsableMiB
-		if v.MemoryUse.UsedMiB == nil {
-			isUseKnown = false
-			continue
-		}
-		used += *v.MemoryUse.UsedMiB
+		usable += v.MemoryUse.UsableMiB
 	}
 	for _, guest := range clustertext.ListVMs(c) { // has a migrating VM once
 		if !guest.IsContainer {
@@ -129,13 +131,13 @@ func sumCluster(c *api.Cluster) (t clusterTotals) {
 		}
 	}
 	if cores > 0 {
-		t.CPU = display.Percent(demand/cores) + " of " + display.RoughCores(cores) + " cores"
+		t.CPU = measure.Percent(demand/cores) + " of " + measure.RoughCores(cores) + " usable cores"
 	}
-	if isMemoryKnown && memory > 0 {
-		t.Memory = display.Percent(allocated/memory) + " of " + display.Memory(memory)
+	if isMemoryKnown && usable > 0 {
+		t.Memory = measure.Percent(allocated/usable) + " of " + measure.Size(usable) + " usable"
 	}
-	if t.Memory != "" && isUseKnown {
-		t.MemoryUsed = display.Percent(used / memory)
+	if isUseKnown && memory > 0 {
+		t.MemoryUsed = measure.Percent(used/memory) + " of " + measure.Size(memory)
 	}
 	return t
 }

@@ -8,6 +8,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // screenRows is about how many hosts fit on a screen.
@@ -124,16 +125,20 @@ func listSymptoms(h display.Host, alerts []api.HealthProblem) (notes []display.N
 	return notes
 }
 
-// listGauges returns all four resources. CPU and memory have the figures of `headroom cluster`, which older agents report too.
+// listGauges returns all four resources. CPU and memory have the figures of `headroom cluster`.
 func listGauges(v *api.Overview) []gauge {
 	cpu, memory := newGauge("CPU", v, api.ResourceCPU), newGauge("Memory", v, api.ResourceMemory)
 	if v.UsableCores > 0 {
 		cpu.setShare(v.DemandCores / v.UsableCores)
-		cpu.Detail = display.RoughCores(v.DemandCores) + " of " + display.RoughCores(v.UsableCores) + " cores"
+		cpu.Detail = measure.RoughCores(v.DemandCores) + " of " + measure.RoughCores(v.UsableCores) + " usable cores"
 	}
-	if v.MemoryUse != nil {
+	switch {
+	case v.Hardware != nil:
+		memory.setShare(v.Hardware.MemoryUse)
+		memory.Detail = v.Hardware.DescribeMemoryUse() + " used; " + display.AllocatedShare(v.MemoryUse) + " allocated"
+	case v.MemoryUse != nil: // an older agent
 		memory.setShare(v.MemoryUse.Share())
-		memory.Detail = v.MemoryUse.DescribeShares() + " of " + display.Memory(v.MemoryUse.UsableMiB)
+		memory.Detail = v.MemoryUse.DescribeShares()
 	}
 	return []gauge{cpu, memory, newGauge("Disk", v, api.ResourceDisk), newGauge("Network", v, api.ResourceNetwork)}
 }
@@ -157,6 +162,6 @@ func newGauge(name string, v *api.Overview, resource api.Resource) gauge {
 }
 
 func (g *gauge) setShare(share float64) {
-	g.Text, g.HasCapacity = display.Percent(share), true
+	g.Text, g.HasCapacity = measure.Percent(share), true
 	g.Percent = tenth(100 * min(1, max(0, share)))
 }

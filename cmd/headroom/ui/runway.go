@@ -6,7 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
-	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 const maxRunwayCharts = 4
@@ -52,12 +52,12 @@ func drawRunway(t api.RunwayTrend, now time.Time, horizonDays int) runwayChart {
 	_, peak := summarizeValues(t.Daily)
 	highest := margin * max(peak, t.Level, t.Limit, 1)
 	chart := runwayChart{Title: "Allocated memory", Ticks: frame.Ticks}
-	format := display.Memory
+	format := measure.Size[float64]
 	p.Most = roundMemoryScale(highest)
 	switch t.Resource {
 	case api.ResourceCPU:
 		chart.Title = "CPU demand (cores)"
-		format = display.RoughCores
+		format = measure.RoughCores
 		p.Most = roundScale(highest, 1)
 	case api.ResourceStorage:
 		chart.Title = "Storage pool " + t.Pool

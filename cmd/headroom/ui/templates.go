@@ -7,16 +7,17 @@ import (
 
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/storagetext"
 )
 
 // templateFuncs are the functions of the templates.
 var templateFuncs = template.FuncMap{
-	"cores": display.RoughCores, "coresOf": display.OptionalCores, "mib": display.Memory, "slotLimits": display.SlotLimits,
-	"mibOf":   display.OptionalMemory,
+	"cores": measure.RoughCores, "coresOf": display.OptionalCores, "mib": measure.Size[float64], "slotLimits": display.SlotLimits,
+	"mibOf": display.OptionalMemory, "exceedsVCPUs": display.ExceedsVCPUs, "peakNote": func() string { return display.PeakNote },
 	"seconds": display.OptionalSeconds,
 	"problem": display.DescribeProblem, "silence": display.DescribeSilence, "rolling": display.DescribeRolling,
-	"count": display.Count, "percent": display.Percent, "loss": display.Loss, "isSlowed": clustertext.IsSlowed, "scarcest": clustertext.NameScarcest,
+	"count": display.Count, "percent": measure.Percent[float64], "loss": display.Loss, "isSlowed": clustertext.IsSlowed, "scarcest": clustertext.NameScarcest,
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"times":   func(n int, v float64) float64 { return float64(n) * v },
 	"rowLink": rowLink, "vmHistoryLink": vmHistoryLink, "hostHistoryLink": hostHistoryLink, "withCode": markCode,

@@ -137,7 +137,7 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, wants := range map[string][]string{
-		"/":                           {"hv1", "hv2", "of 8 cores", "free VM slots", "Pause all migrations"},
+		"/":                           {"hv1", "hv2", "of 8 usable cores", "free VM slots", "Pause all migrations"},
 		"/?span=day":                  {"hv1", "now"},
 		"/vms?search=web":             {"web1", "1 found"},
 		"/vms?sort=lost":              {"Time lost", "5 found"},
@@ -153,7 +153,7 @@ func TestPages(t *testing.T) {
 		"/hosts/hv2/vms/wiki1":        {"2 virtual CPUs", "on <a href=\"/hosts/hv2\""},
 		"/hosts/hv1/vms/wiki1":        {"on <a href=\"/hosts/hv2\""},
 		"/vms/wiki1":                  {"on <a href=\"/hosts/hv2\""},
-		"/?resource=memory":           {"hv2: Memory", "of 16 cores"},
+		"/?resource=memory":           {"hv2: Memory", "of 16 usable cores"},
 		"/do/drain":                   {"Move all VMs away from hv1?", "of 4 VMs would leave", "cache1"},
 		"/do/migrate?what=web1":       {"Move web1 away from hv1 now?", "<option>hv2"},
 		"/hosts/hv2/decisions/" + list.Hosts[1].Overview.Decision.ID: {"hv2 decided this"},

@@ -178,7 +178,9 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 
 	busy := usage.AddValues(table.Measured[api.MetricCPU].Mean, own.Mean)
 	h.PeakCPUUse = api.KnownOrNil(min(1, usage.Quantile(busy, 1)/v.Resources.Processor.Threads))
-	h.MemoryUse = api.KnownOrNil(1 - v.Measured.Memory.AvailableMiB/v.Measured.Memory.TotalMiB)
+	if machine := v.DescribeMachine(); machine.IsKnown() {
+		h.MemoryUse = &machine.MemoryUse
+	}
 	h.IsSimulated = s.opts.IsSimulated
 	h.Limits = findLimits(v)
 	h.Resources = assessment.Means{}

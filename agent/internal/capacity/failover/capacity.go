@@ -102,6 +102,7 @@ func newLosses(g *survey.Reports, losses []room.Loss) []api.Loss {
 	for i, l := range losses {
 		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: listHomeless(l.Moves), During: l.During}
 		out[i].FitsAtMeasuredUse, out[i].Memory = l.FitsAtMeasuredUse, g.DescribeMemory(l.Host)
+		out[i].Hardware = g.DescribeHardware(l.Host)
 		for _, m := range l.Moves {
 			if m.IsContainer {
 				out[i].VMs--

@@ -14,6 +14,7 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/thishost/departures"
 	"headroom/agent/internal/thishost/view"
+	"headroom/internal/measure"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -124,7 +125,7 @@ func (s *Keeper) grantHold(ctx context.Context, o room.Hold) error {
 		return nil
 	})
 	if err == nil {
-		text := fmt.Sprintf("%s is held until %s: %.2f cores and %.0f MiB", o.Name, o.Until.Format(time.RFC3339), o.Cores, o.Need.Memory)
+		text := fmt.Sprintf("%s is held until %s: %.2f cores and %s", o.Name, o.Until.Format(time.RFC3339), o.Cores, measure.Size(o.Need.Memory))
 		s.opts.Notifier.PublishEvent("reservation", text)
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -41,6 +42,7 @@ func (f *forecast) addRemedy(out *api.Runway) {
 	}
 	out.Extension = &api.RunwayExtension{Hosts: count, Like: best.Name, Cores: float64(best.Size().CPU), MemoryMiB: float64(best.Memory),
 		FewestHosts: f.countHosts(slow, best, 0, count-1), MostHosts: f.countHosts(fast, best, count, 2*maxNewHosts)}
+	out.Extension.Hardware = view.DescribeHardware(best.Machine)
 }
 
 func (f *forecast) predictGrowth(days float64) (slow, expected, fast room.Scenario) {

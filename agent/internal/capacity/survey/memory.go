@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -13,6 +14,16 @@ func (g *Reports) DescribeMemory(id planner.HostID) *api.MemoryUse {
 	for _, report := range g.Received {
 		if report.ID == id {
 			return NewMemoryUse(report, report.SumMemory())
+		}
+	}
+	return nil
+}
+
+// DescribeHardware returns the own figures of a host; nil: it has sent none.
+func (g *Reports) DescribeHardware(id planner.HostID) *api.HostHardware {
+	for _, report := range g.Received {
+		if report.ID == id {
+			return view.DescribeHardware(report.Machine)
 		}
 	}
 	return nil

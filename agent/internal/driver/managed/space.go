@@ -8,6 +8,7 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/measure"
 	"headroom/planner"
 )
 
@@ -70,7 +71,7 @@ func (d *Driver) warnOfFullPool(ctx context.Context, vm planner.VMID, space safe
 		pool, err := d.ledger.Estimate(ctx, name)
 		if err == nil && pool.Spare() < 0 {
 			d.raiseAlarm(vm, fmt.Sprintf("only %s are free in %s, and its disks are still being copied there: "+
-				"free space now, because a full pool affects all its guests", safety.FormatBytes(pool.Free), name))
+				"free space now, because a full pool affects all its guests", measure.Bytes(pool.Free), name))
 			return true
 		}
 	}

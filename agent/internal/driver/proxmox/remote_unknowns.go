@@ -12,6 +12,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/internal/agentless"
+	"headroom/internal/measure"
 	"headroom/internal/natural"
 )
 
@@ -128,8 +129,8 @@ func (r *clusterReader) checkGrowth() []agentless.Unknown {
 	if used == 0 || ofGuests < leastShare*used || ofNodes > ofGuests/2 || len(r.nodes) < len(r.cluster.online) {
 		return nil
 	}
-	text := fmt.Sprintf("In three weeks, the memory use of today's guests grew by %.0f GiB, but that of the nodes by %.0f GiB. "+
-		"Only agents keep the load of deleted guests.", ofGuests/1024, max(0, ofNodes)/1024)
+	text := fmt.Sprintf("In three weeks, the memory use of today's guests grew by %s, but that of the nodes by %s. "+
+		"Only agents keep the load of deleted guests.", measure.Size(ofGuests), measure.Size(max(0, ofNodes)))
 	return []agentless.Unknown{{Subject: agentless.SubjectGrowth, Text: text}}
 }
 

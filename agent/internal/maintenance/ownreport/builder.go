@@ -15,11 +15,12 @@ import (
 
 // Builder is a survey.Reporter. Set its fields before the first report.
 type Builder struct {
-	Reservations  *reservations.Keeper
-	Drainer       *drain.Drainer
-	Policy        func() planner.Policy
-	DescribePower func() *room.Power
-	Shutdown      *shutdown.Judge // nil: nothing is known to keep the host on
+	Reservations    *reservations.Keeper
+	Drainer         *drain.Drainer
+	Policy          func() planner.Policy
+	DescribePower   func() *room.Power
+	DescribeMachine func() room.Machine
+	Shutdown        *shutdown.Judge // nil: nothing is known to keep the host on
 }
 
 // BuildReport returns this host's capacity report. Without all its data it has none.
@@ -31,6 +32,7 @@ func (b *Builder) BuildReport() (*room.Sheet, error) {
 	}
 	report := room.NewSheet(h, holds, b.Policy(), now)
 	report.Power = b.DescribePower()
+	report.Machine = b.DescribeMachine()
 	if b.Shutdown != nil {
 		report.StaysOn = b.Shutdown.WhyStaysOn()
 		report.SpareVoters = b.Shutdown.CountSpareVoters()
@@ -48,6 +50,7 @@ func (b *Builder) BuildDegradedReport() (*room.Sheet, error) {
 		return b.BuildReport()
 	}
 	report := room.NewSheet(h, holds, b.Policy(), now)
+	report.Machine = b.DescribeMachine()
 	b.Drainer.AddToReport(report)
 	report.Closed = "missing data: " + h.Missing[0]
 	return report, nil

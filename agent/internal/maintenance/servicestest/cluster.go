@@ -115,7 +115,8 @@ func (h *Host) open() (err error) {
 	h.cluster = peers.New(peers.Options{ID: id, Name: h.Name, Mesh: h.Mesh, Hosts: h.hosts, Policy: h.Policy, Logger: log, Host: h.Host,
 		Events: events.NewStream(), Orders: h.Commands, Offers: &records.Offers{Totals: records.NewTotals()},
 		CompareDisks: h.compareDisks, CompareHardware: fits})
-	own := &ownreport.Builder{Policy: h.Policy, DescribePower: func() *room.Power { return nil }}
+	own := &ownreport.Builder{Policy: h.Policy, DescribePower: func() *room.Power { return nil },
+		DescribeMachine: func() room.Machine { return room.Machine{} }}
 	h.Surveyor = survey.New(survey.Options{
 		ID: id, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Own: own,
 		PoolSpace: func(context.Context, planner.Need) ([]room.PoolSpace, error) { return nil, nil },

@@ -5,9 +5,9 @@ package decisiontext
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"time"
 
+	"headroom/internal/measure"
 	"headroom/planner"
 )
 
@@ -68,7 +68,7 @@ func describeCause(d *planner.Decision) string {
 	case planner.CauseRule:
 		return "a placement rule is violated on " + host
 	case planner.CauseMemory:
-		return fmt.Sprintf("%s has allocated %s of its memory", host, formatPercent(in.MemoryShare))
+		return fmt.Sprintf("%s has allocated %s of its memory", host, measure.Percent(in.MemoryShare))
 	case planner.CauseMakeRoom:
 		if d.Repair != "" {
 			return d.Repair.Describe()
@@ -78,7 +78,7 @@ func describeCause(d *planner.Decision) string {
 		return fmt.Sprintf("storage pool %s of %s is running out of space", d.RelievedPool, host)
 	case planner.CauseBalance:
 		return fmt.Sprintf("%s is fuller than the destination, with %s of its memory allocated and %s of its CPU in use",
-			host, formatPercent(in.MemoryShare), formatPercent(findCPUShare(in)))
+			host, measure.Percent(in.MemoryShare), measure.Percent(findCPUShare(in)))
 	}
 	if d.LargestConsumer != "" && d.RelievedPool != "" {
 		return fmt.Sprintf("%s (largest consumer on %s: %s)", describeContention(d), d.RelievedPool, d.LargestConsumer)
@@ -91,7 +91,7 @@ func describeCause(d *planner.Decision) string {
 
 func describeContention(d *planner.Decision) string {
 	host, in := nameHost(d), &d.Inputs
-	need := formatPercent(in.Pressure) + " of its " + nameResource(in.ScarcestResource)
+	need := measure.Percent(in.Pressure) + " of its " + nameResource(in.ScarcestResource)
 	switch {
 	case d.RelievedResource != "" && nameResource(d.RelievedResource) != nameResource(in.ScarcestResource):
 		return fmt.Sprintf("%s is at risk of running short of %s", host, nameResource(d.RelievedResource))
@@ -109,19 +109,18 @@ func describeLoad(d *planner.Decision) string {
 		return host + " runs no VMs"
 	}
 	load := fmt.Sprintf("%s has %s of its memory allocated and %s of its CPU in use",
-		host, formatPercent(in.MemoryShare), formatPercent(findCPUShare(in)))
+		host, measure.Percent(in.MemoryShare), measure.Percent(findCPUShare(in)))
 	if !in.Forecast.Ready {
 		return load
 	}
 	return fmt.Sprintf("%s, and expects up to %s of its %s within %s",
-		load, formatPercent(in.Pressure), nameResource(in.ScarcestResource), formatDuration(in.Horizon))
+		load, measure.Percent(in.Pressure), nameResource(in.ScarcestResource), formatDuration(in.Horizon))
 }
 
 func describeMigration(d *planner.Decision, to string) string {
 	text := cmp.Or(d.VMName, string(d.VM))
 	if d.Need != nil && d.Need.Memory > 0 && d.Evaluation != nil {
-		gib := math.Round(float64(d.Need.Memory)/1024*100) / 100
-		text += fmt.Sprintf(" (%g GiB, about %s)", gib, formatDuration(d.Evaluation.Cost.CopyTime))
+		text += fmt.Sprintf(" (%s, about %s)", measure.Size(d.Need.Memory), formatDuration(d.Evaluation.Cost.CopyTime))
 	}
 	if d.To == "" {
 		return text
@@ -149,8 +148,6 @@ func findCPUShare(in *planner.Inputs) float64 {
 	}
 	return float64(in.NowDemand / in.Usable.CPU)
 }
-
-func formatPercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
 func formatDuration(d time.Duration) string {
 	switch {

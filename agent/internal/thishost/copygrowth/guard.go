@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/host"
 	"headroom/internal/blocker"
+	"headroom/internal/measure"
 	"headroom/planner"
 )
 
@@ -112,8 +113,8 @@ func (g *Guard) checkFit(vm *planner.VM, h *planner.Host, memory *host.Memory) e
 	if needed <= free {
 		return nil
 	}
-	return fmt.Errorf("a lack of memory on its host: copying its shared memory needs %.0f MiB there, and %.0f MiB are free; "+
-		"migrate or shut down another VM first", needed, max(0, free))
+	return fmt.Errorf("a lack of memory on its host: copying its shared memory needs %s there, and %s are free; "+
+		"migrate or shut down another VM first", measure.Size(needed), measure.Size(max(0, free)))
 }
 
 // findFree returns what the machine and the VMs' cgroup have left after the other migrations. Swap does not count.

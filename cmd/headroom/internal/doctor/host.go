@@ -12,7 +12,7 @@ import (
 	"headroom/agent/hypervisor/meters"
 	"headroom/agent/platform"
 	"headroom/bpf"
-	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 func checkMachineID() Finding {
@@ -100,7 +100,7 @@ func checkCapacity(cfg config.Config, m *meters.Meters) []Finding {
 	if err != nil {
 		return []Finding{newFailure("capacity", err.Error(), "without it the agent neither moves nor accepts VMs")}
 	}
-	text := display.Cores(s.CPU.Cores) + " cores, " + display.MiB(s.Memory.CapacityMiB) + " MiB"
+	text := measure.Cores(s.CPU.Cores) + " cores, " + measure.Size(s.Memory.CapacityMiB)
 	if s.CPU.Threads > s.CPU.Physical {
 		text += fmt.Sprintf(" (%d threads of %d cores)", s.CPU.Threads, s.CPU.Physical)
 	}

@@ -15,6 +15,7 @@ import (
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // importedVM is what is imported of one VM. Values counts the steps of five minutes, and Skipped the
@@ -119,7 +120,7 @@ func (p *historyDemand) limitOf(vm *api.VM) (limit float64, why string) {
 	case unit == "cores":
 		return 1.1*float64(vm.VCPUs) + 0.1, fmt.Sprintf("the VM has %d vCPUs", vm.VCPUs)
 	case unit == "MiB" && vm.MemoryMiB > 0:
-		return 2*vm.MemoryMiB + 1024, fmt.Sprintf("the VM has %.0f MiB", vm.MemoryMiB)
+		return 2*vm.MemoryMiB + 1024, "the VM has " + measure.Size(vm.MemoryMiB)
 	}
 	return 1e12, "that is implausible for any VM"
 }

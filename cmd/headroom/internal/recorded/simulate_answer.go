@@ -10,6 +10,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/site"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/planner/simulate"
 )
 
@@ -70,10 +71,10 @@ func addCaveat(verdict, caveat string) string {
 
 func describeMemory(s *site.Site, still *simulate.Result) string {
 	if s.HostMemoryMiB() == 0 {
-		return fmt.Sprintf("The VMs have %s of memory and fit on any host.", display.Memory(s.VMMemoryMiB()))
+		return fmt.Sprintf("The VMs have %s of memory and fit on any host.", measure.Size(s.VMMemoryMiB()))
 	}
-	return fmt.Sprintf("The VMs have %s of the hosts' %s of memory: %.0f %%, and %.0f %% on the fullest host.",
-		display.Memory(s.VMMemoryMiB()), display.Memory(s.HostMemoryMiB()), 100*s.VMMemoryMiB()/s.HostMemoryMiB(), still.FullestMemory)
+	return fmt.Sprintf("The VMs have %s of the hosts' %s of memory: %s, and %.0f %% on the fullest host.",
+		measure.Size(s.VMMemoryMiB()), measure.Size(s.HostMemoryMiB()), measure.Percent(s.VMMemoryMiB()/s.HostMemoryMiB()), still.FullestMemory)
 }
 
 // describe says how much there is to gain, and who gains it.

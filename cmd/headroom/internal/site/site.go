@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
+	"headroom/internal/measure"
 	"headroom/planner/simulate"
 )
 
@@ -176,8 +177,8 @@ func (s *Site) Complete() (assumed []string, err error) {
 	}
 	if s.Hosts == nil {
 		s.Hosts = s.assumeHosts()
-		assumed = append(assumed, fmt.Sprintf("The cluster has %s, sized for a peak load of at most %.0f %% (--hosts).",
-			DescribeHosts(s.Hosts), 100*assumedUse))
+		assumed = append(assumed, fmt.Sprintf("The cluster has %s, sized for a peak load of at most %s (--hosts).",
+			DescribeHosts(s.Hosts), measure.Percent(assumedUse)))
 	}
 	if s.IsPlaced = s.findPlacement() != nil; !s.IsPlaced {
 		assumed = append(assumed, "The VMs are initially distributed by vCPU count, because their placement is unknown.")
@@ -266,7 +267,7 @@ func (s *Site) spreadVMs(hosts []simulate.Host) ([]int, error) {
 			}
 		}
 		if best < 0 {
-			return nil, fmt.Errorf("%s with %.4g GiB fits on no host%s: %w", vm.Name, vm.MemoryMiB/1024, s.MemoryCaveat(), ErrMemory)
+			return nil, fmt.Errorf("%s with %s fits on no host%s: %w", vm.Name, measure.Size(vm.MemoryMiB), s.MemoryCaveat(), ErrMemory)
 		}
 		start[i], vcpus[best], memory[best] = best, vcpus[best]+vm.VCPUs, memory[best]+vm.MemoryMiB
 	}

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // list is one of the lists that a terminal can show.
@@ -116,12 +117,13 @@ func (s *screen) hostLines() []line {
 	})
 	var out []line
 	for _, h := range hosts {
-		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", "", h.State}}
+		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", "", "", h.State}}
 		if v := h.Overview; v != nil {
 			peak := display.Peak(v)
 			l.cells = []string{h.Name, display.GuestCell(v.VMCount, v.ContainerCount), drawBar(v.DemandCores, peak, v.UsableCores),
-				fmt.Sprintf("%s of %s", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores)),
-				display.OptionalCores(peak), display.MemoryShares(v.MemoryUse), display.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
+				fmt.Sprintf("%s of %s", measure.RoughCores(v.DemandCores), measure.RoughCores(v.UsableCores)),
+				display.OptionalCores(peak), display.UsedShare(v.Hardware), display.AllocatedShare(v.MemoryUse),
+				display.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
 		}
 		out = append(out, l)
 	}
@@ -143,8 +145,8 @@ func (s *screen) vmLines() []line {
 	for i, vm := range list {
 		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
 			cells: []string{display.GuestName(vm.Name, vm.IsContainer), vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
-				display.OptionalCores(vm.DemandCores), display.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), display.Memory(vm.MemoryMiB),
-				display.OptionalMemory(vm.RSSMiB), vm.State}}
+				display.OptionalCores(vm.DemandCores), display.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), measure.Size(vm.MemoryMiB),
+				display.OptionalMemory(vm.RSSMiB), describeVMState(&vm.OverviewVM)}}
 	}
 	return out
 }
@@ -210,4 +212,12 @@ func (s *screen) chosenLine() (line, bool) {
 		return line{}, false
 	}
 	return lines[s.chosenIndex(lines)], true
+}
+
+// describeVMState adds why the peak exceeds the vCPUs, if it does.
+func describeVMState(vm *api.OverviewVM) string {
+	if !vm.IsContainer && display.ExceedsVCPUs(vm.PeakP90Cores, vm.VCPUs) {
+		return vm.State + "; peak includes QEMU's threads"
+	}
+	return vm.State
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/safety"
+	"headroom/internal/measure"
 )
 
 const (
@@ -74,7 +74,7 @@ func (g *spaceGuard) consume(bytes int) error {
 		}
 		spare := spaceOf(&pool).Spare()
 		if spare < int64(bytes) {
-			return fmt.Errorf("the copy was aborted because only %s are free in %s: free space there and try again", safety.FormatBytes(pool.Free), dir)
+			return fmt.Errorf("the copy was aborted because only %s are free in %s: free space there and try again", measure.Bytes(pool.Free), dir)
 		}
 		budget = min(budget, spare/guardParts)
 	}

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/safety/safetytest"
 	"headroom/agent/platform"
+	"headroom/internal/measure"
 	"headroom/planner/negotiate"
 )
 
@@ -86,7 +87,7 @@ func TestGuardsEndConcurrentCopiesInTime(t *testing.T) {
 		pool.Free -= chunk
 	}
 	if pool.Free < 2*gib || pool.Free > 3*gib {
-		t.Errorf("%s are left, want half of the reserve of 5 GiB", safety.FormatBytes(pool.Free))
+		t.Errorf("%s are left, want half of the reserve of 5 GiB", measure.Bytes(pool.Free))
 	}
 }
 

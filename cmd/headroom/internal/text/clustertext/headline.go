@@ -10,6 +10,7 @@ import (
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/verdict"
 )
 
@@ -181,7 +182,7 @@ func tellContention(c *api.Cluster, h *display.Host, now time.Time) (Headline, b
 		return Headline{}, false
 	}
 	out := Headline{Trouble: describeTrouble(h, v.Contention.Resource, &v.Contention.At, now), Action: "headroom is looking for a VM to migrate.",
-		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
+		Detail: fmt.Sprintf("This is %s likely.", measure.Percent(v.Contention.Probability))}
 	if display.FindShortage(v) != "" {
 		out.Detail = describeShortage(v)
 	}
@@ -281,8 +282,8 @@ func tellPlan(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bool) {
 	m := h.Overview.Planned[0]
 	out := Headline{Trouble: WillBeShort(h.Name, m.Resource, m.ContentionAt, now),
 		Action: fmt.Sprintf("%s will migrate to %s %s, before the load rises.", m.VMName, m.To, display.When(m.StartAt, now)),
-		Detail: fmt.Sprintf("Without the migration, an overload is %.0f %% likely. "+
-			"The migration takes about %s.", 100*m.Probability, display.Seconds(m.CopySeconds))}
+		Detail: fmt.Sprintf("Without the migration, an overload is %s likely. "+
+			"The migration takes about %s.", measure.Percent(m.Probability), display.Seconds(m.CopySeconds))}
 	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
 		out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: d.ID}}
 		out.Choices = append(out.Choices, Choice{Text: "Cancel the migration…", Action: actions.Reject, Host: h.Name, What: d.ID})
@@ -320,7 +321,7 @@ func describeShortage(v *api.Overview) string {
 	if v.HidesDemand {
 		need = "need at least"
 	}
-	return fmt.Sprintf("Its VMs %s %.1f cores, and %s are available.", need, v.DemandCores, display.RoughCores(v.UsableCores))
+	return fmt.Sprintf("Its VMs %s %.1f cores, and %s are available.", need, v.DemandCores, measure.RoughCores(v.UsableCores))
 }
 
 // WillBeShort says when a host runs short of a resource if nothing moves.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/verdict"
 )
 
@@ -37,7 +37,7 @@ func NameScarcest(loss *api.LostTime) string {
 // A VM's loss is a moving average, so the contention may be over.
 func tellSlowed(c *api.Cluster, worst PlacedVM, now time.Time) Headline {
 	lost := fmt.Sprintf("%s on %s has recently lost %s of its time waiting for %s",
-		worst.Name, worst.Host, display.Percent(worst.Loss.Total), NameScarcest(worst.Loss))
+		worst.Name, worst.Host, measure.Percent(worst.Loss.Total), NameScarcest(worst.Loss))
 	if m := findRecentCopy(c, worst.Host, now); m != nil {
 		if NameScarcest(worst.Loss) == nameResource("network") { // only the load of the uplink is measured
 			lost = "During the copy, the uplink of " + worst.Host + " was nearly full, which may have slowed its VMs"

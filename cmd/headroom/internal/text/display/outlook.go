@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"headroom/agent/api"
+	"headroom/internal/measure"
 )
 
 // DescribeDemand says how much CPU the VMs of a host need. CPU wait is not a part of that, since delayed work waits many times.
 func DescribeDemand(h api.Host) string {
-	text := fmt.Sprintf("%s of %s cores (CPU wait: %s)", Cores(h.DemandCores), Cores(h.CPUCores), Cores(h.WaitCores))
+	text := fmt.Sprintf("%s of %s cores (CPU wait: %s)", measure.Cores(h.DemandCores), measure.Cores(h.CPUCores), measure.Cores(h.WaitCores))
 	if h.HidesDemand {
 		return "at least " + text
 	}
@@ -19,9 +20,9 @@ func DescribeDemand(h api.Host) string {
 // DemandCell is the CPU demand of a host for a table. A full host hides some of it.
 func DemandCell(v *api.Overview) string {
 	if v.HidesDemand {
-		return ">=" + Cores(v.DemandCores)
+		return ">=" + measure.Cores(v.DemandCores)
 	}
-	return Cores(v.DemandCores)
+	return measure.Cores(v.DemandCores)
 }
 
 // DescribeOutlook says whether a host is or will soon be short of a resource.
@@ -34,7 +35,8 @@ func DescribeOutlook(h api.Host) string {
 	case h.VMs+h.Containers > 0 && !h.Forecast.Ready:
 		return "contention unknown"
 	case h.ContentionInS != nil:
-		text = fmt.Sprintf("contention expected in %.0f s (%s, %.0f %%)", *h.ContentionInS, cmp.Or(h.ContentionResource, "cpu"), 100*h.ContentionProbability)
+		text = fmt.Sprintf("contention expected in %.0f s (%s, %s)",
+			*h.ContentionInS, cmp.Or(h.ContentionResource, "cpu"), measure.Percent(h.ContentionProbability))
 	case h.ContentionProbability >= likely:
 		text = "short peaks may exceed a limit, but no lasting contention is expected"
 	}
@@ -50,7 +52,7 @@ func ContentionCell(v *api.Overview) string {
 	case FindShortage(v) != "":
 		return "now (" + FindShortage(v) + ")"
 	case c != nil:
-		return fmt.Sprintf("%s (%s, %.0f %%)", Time(c.At), cmp.Or(c.Resource, "cpu"), 100*c.Probability)
+		return fmt.Sprintf("%s (%s, %s)", Time(c.At), cmp.Or(c.Resource, "cpu"), measure.Percent(c.Probability))
 	case LacksForecast(v):
 		return "unknown"
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"headroom/agent/api"
+	"headroom/internal/measure"
 )
 
 // LossShare formats a share of lost time.
@@ -35,13 +36,13 @@ func IOPS(rate float64) string { return fmt.Sprintf("%.0f", rate) }
 func PoolAmount(pool *api.ResourcePool, amount float64) string {
 	switch pool.Unit {
 	case "MiB":
-		return Memory(amount)
+		return measure.Size(amount)
 	case "bytes/s":
-		return Rate(amount)
+		return measure.Rate(amount)
 	case "IOPS":
 		return IOPS(amount) + " IOPS"
 	}
-	return Cores(amount) + " " + pool.Unit
+	return measure.Cores(amount) + " " + pool.Unit
 }
 
 var capacitySources = map[string]string{

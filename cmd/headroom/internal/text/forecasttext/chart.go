@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 const (
@@ -108,7 +109,7 @@ func drawRow(columns []column, row int, coresPerRow, limit float64) string {
 
 	label := ""
 	if row%2 == 0 {
-		label = display.Cores(float64(row) * coresPerRow)
+		label = measure.Cores(float64(row) * coresPerRow)
 	}
 	return strings.TrimRight(fmt.Sprintf("%6s ┤%s", label, string(slices.Insert(cells, halfWidth, '│'))), " ")
 }

@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // The levels of the quantiles that are shown.
@@ -82,9 +83,9 @@ func (o *Outlook) Summarise() []string {
 }
 
 func (o *Outlook) describePeak(f timedForecast) string {
-	cores, most := display.Cores(f.pickQuantile(f.Peak, expected)), f.pickQuantile(f.Peak, likely)
+	cores, most := measure.Cores(f.pickQuantile(f.Peak, expected)), f.pickQuantile(f.Peak, likely)
 	if o.VCPUs > 0 && most >= float64(o.VCPUs) {
 		return fmt.Sprintf("%s cores, and may reach its limit of %s", cores, display.Count(o.VCPUs, "vCPU"))
 	}
-	return fmt.Sprintf("%s cores (90 %% likely below %s)", cores, display.Cores(most))
+	return fmt.Sprintf("%s cores (90 %% likely below %s)", cores, measure.Cores(most))
 }

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/agentless"
+	"headroom/internal/measure"
 	"headroom/internal/storagetext"
 	"headroom/internal/verdict"
 )
@@ -34,7 +35,7 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 			"How fast the VMs change their memory is unknown, so a busy one takes longer, with more downtime."
 	}
 
-	out.addTables(rows, tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage))
+	out.addTables(rows, tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage, found.FullStorages))
 	out.addTables(rows, tabulateSizes(a, "a month")...)
 	out.addTables(rows, plan.Steps)
 	out.Tables = append(out.Tables, plan.Hosts)
@@ -132,8 +133,8 @@ func describeFullest(hosts []api.PlannedHost) string {
 				before, after = max(before, *shareOf(h.Before)), max(after, *shareOf(h.After))
 			}
 		}
-		if display.Percent(before) != display.Percent(after) {
-			changes = append(changes, fmt.Sprintf("the highest %s from %s to %s", name, display.Percent(before), display.Percent(after)))
+		if measure.Percent(before) != measure.Percent(after) {
+			changes = append(changes, fmt.Sprintf("the highest %s from %s to %s", name, measure.Percent(before), measure.Percent(after)))
 		}
 	}
 
@@ -205,8 +206,12 @@ func tabulateImmobile(guests []agentless.ImmobileGuest) Table {
 }
 
 // tabulateStorage lists those first that are low on space.
-func tabulateStorage(pools []api.StoragePool) Table {
+func tabulateStorage(pools []api.StoragePool, withoutGuests []agentless.FullStorage) Table {
 	t := Table{Title: "Storage", Head: []string{"Storage", "Host", "Used", "Free", "Growth", "Full in"}}
+	for _, s := range withoutGuests {
+		row := storagetext.NewShareRow(s.Name, s.Host, s.UsedShare)
+		t.addRow("", row.Pool, row.Host, row.Used, row.Free, row.Growth, row.FullIn)
+	}
 	for _, isLow := range []bool{true, false} {
 		for _, row := range storagetext.ListRows(pools) {
 			if row.IsLow == isLow {

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // SortKeys are the orders of a list of consumers, the default first.
@@ -41,9 +42,12 @@ func TabulateConsumers(list []api.Consumer) Table {
 	t := Table{Head: []string{"VM", "Hosts", "vCPUs", "CPU (cores)", "Peak (cores)", "CPU wait", "Memory", "Disk", "Network", "Lost time"}}
 	for _, c := range list {
 		t.addRow(c.ID, display.GuestName(c.Name, c.IsContainer), display.OrAbsent(strings.Join(c.Hosts, ", ")),
-			fmt.Sprint(c.VCPUs), display.Cores(c.Cores), display.Cores(c.PeakCores),
-			describeWait(&c), display.OptionalMemory(c.MemoryMiB), display.IfKnown(c.DiskBps, display.Rate), display.IfKnown(c.NetworkBps, display.Rate),
+			fmt.Sprint(c.VCPUs), measure.Cores(c.Cores), measure.Cores(c.PeakCores),
+			describeWait(&c), display.OptionalMemory(c.MemoryMiB), display.IfKnown(c.DiskBps, measure.Rate), display.IfKnown(c.NetworkBps, measure.Rate),
 			display.Loss(c.Loss))
+		if !c.IsContainer && display.ExceedsVCPUs(&c.PeakCores, c.VCPUs) {
+			t.Note = display.PeakNote
+		}
 	}
 	return t
 }

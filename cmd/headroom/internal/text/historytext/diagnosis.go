@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // Diagnosis is an api.Diagnosis in words.
@@ -79,9 +80,9 @@ func describeNoCause(d *api.Diagnosis) []string {
 	findings := []string{fmt.Sprintf("The data shows no cause for %s being slow from %s.", d.Name, period)}
 	for _, h := range d.Hosts {
 		findings = append(findings, fmt.Sprintf("On %s it used %s cores, and waited for a CPU %s of the time that it wanted to run.",
-			h.Host, display.Cores(h.Cores), display.Percent(h.WaitShare)))
+			h.Host, measure.Cores(h.Cores), measure.Percent(h.WaitShare)))
 		if h.OverheadCores >= 0.1 && h.OverheadCores > h.Cores/4 {
-			findings = append(findings, fmt.Sprintf("QEMU's own threads used %s of these cores, as they do during a backup.", display.Cores(h.OverheadCores)))
+			findings = append(findings, fmt.Sprintf("QEMU's own threads used %s of these cores, as they do during a backup.", measure.Cores(h.OverheadCores)))
 		}
 		if unknown := listUnknownLosses(h.Loss); len(unknown) > 0 {
 			findings = append(findings, fmt.Sprintf("Not measured on %s: contention for %s.", h.Host, strings.Join(unknown, ", ")))
@@ -103,12 +104,12 @@ func listUnknownLosses(loss *api.LostTime) (unknown []string) {
 // describeEffect says what an incident did to a VM, as the end of a sentence.
 func describeEffect(vm string, i *api.Incident) string {
 	const siblingLoss = 0.05
-	lost := fmt.Sprintf(", and %s lost %s of its time", vm, display.Percent(i.LostShare))
+	lost := fmt.Sprintf(", and %s lost %s of its time", vm, measure.Percent(i.LostShare))
 	switch {
 	case i.Resource == api.ResourceCPU && i.LostShare > i.WaitShare+siblingLoss:
 		return lost + ", by estimate, as its threads shared cores with others"
 	case i.Resource == api.ResourceCPU:
-		return fmt.Sprintf(", and %s waited for a CPU %s of the time that it wanted to run", vm, display.Percent(i.WaitShare))
+		return fmt.Sprintf(", and %s waited for a CPU %s of the time that it wanted to run", vm, measure.Percent(i.WaitShare))
 	case i.Resource == api.ResourceMemory:
 		return fmt.Sprintf(", and memory of %s was read back from disk", vm)
 	case i.LostShare == 0:
@@ -136,7 +137,7 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 		used += " of " + formatAmount(i.Resource, i.Limit)
 	}
 	if i.SwapInBps > 0 {
-		used += ", and the guest read " + display.Rate(i.SwapInBps) + " from its swap (check its balloon too)"
+		used += ", and the guest read " + measure.Rate(i.SwapInBps) + " from its swap (check its balloon too)"
 	}
 	if i.Cause == api.IncidentOwnLimit {
 		return fmt.Sprintf("%s was at its own %s limit.", vm, nameResource(i.Resource)),
@@ -153,10 +154,10 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 				when + ", the VMs used " + used + describeCopyLoad(m) + describeEffect(vm, i) + "."
 		}
 		if i.HostShare > 0 {
-			return fmt.Sprintf("%s because the host itself caused %s of the load.", verdict, display.Percent(i.HostShare)),
+			return fmt.Sprintf("%s because the host itself caused %s of the load.", verdict, measure.Percent(i.HostShare)),
 				when + ", the VMs used " + used + describeEffect(vm, i) + ". Look for backups, scrubs, migrations or unlisted containers there."
 		}
-		return fmt.Sprintf("%s because the host itself used %s cores.", verdict, display.IfKnown(i.HostCores, display.RoughCores)),
+		return fmt.Sprintf("%s because the host itself used %s cores.", verdict, display.IfKnown(i.HostCores, measure.RoughCores)),
 			evidence + ". Look for backups, storage daemons or unlisted containers there, and for steal time if the host is itself a VM."
 	case api.IncidentOverload:
 		if i.Used < fullShare*i.Limit {
@@ -178,7 +179,7 @@ func describeCopyLoad(m *api.PastMigration) string {
 	if m.SpeedBps == nil {
 		return " beside the copy"
 	}
-	return ", the copy added " + display.Rate(*m.SpeedBps)
+	return ", the copy added " + measure.Rate(*m.SpeedBps)
 }
 
 func describeMigrationIncident(vm string, m *api.PastMigration) (verdict, evidence string) {
@@ -220,7 +221,7 @@ func describeUse(n api.Neighbour) string {
 	case n.Used == 0: // the kernel does not count the bytes of network disks
 		return display.IOPS(n.IOPS) + " IOPS"
 	}
-	return fmt.Sprintf("%s (%s IOPS)", display.Rate(n.Used), display.IOPS(n.IOPS))
+	return fmt.Sprintf("%s (%s IOPS)", measure.Rate(n.Used), display.IOPS(n.IOPS))
 }
 
 func tabulateNeighbours(title string, list []api.Neighbour) Table {
@@ -266,11 +267,11 @@ func formatAmount(r api.Resource, amount float64) string {
 	switch r {
 	case api.ResourceCPU:
 		if amount < 1 {
-			return display.Cores(amount) + " cores"
+			return measure.Cores(amount) + " cores"
 		}
 		return fmt.Sprintf("%.1f cores", amount)
 	case api.ResourceMemory:
-		return display.Memory(amount)
+		return measure.Size(amount)
 	}
-	return display.Rate(amount)
+	return measure.Rate(amount)
 }

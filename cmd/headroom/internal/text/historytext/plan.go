@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/approval"
+	"headroom/internal/measure"
 )
 
 // Plan is an api.ClusterPlan in words.
@@ -48,10 +49,8 @@ func summarisePlan(p *api.ClusterPlan) string {
 		bytes += step.Bytes
 		seconds += step.CopyS
 	}
-	return fmt.Sprintf("Plan %s: %s, %s to copy in about %s.", p.ID, display.Count(vms, "migration"), describeBytes(bytes), display.Seconds(seconds))
+	return fmt.Sprintf("Plan %s: %s, %s to copy in about %s.", p.ID, display.Count(vms, "migration"), measure.Bytes(bytes), display.Seconds(seconds))
 }
-
-func describeBytes(bytes uint64) string { return display.Memory(float64(bytes) / (1 << 20)) }
 
 func tabulateSteps(steps []api.PlanStep) Table {
 	t := Table{Title: "Steps", Head: []string{"VM", "From", "To", "Data", "Time", "Downtime", "Gain", "Cost", "Cause"},
@@ -64,7 +63,7 @@ func tabulateSteps(steps []api.PlanStep) Table {
 		if s.Move.CopiesDisks {
 			cause += "; copies disks"
 		}
-		t.addRow("", approval.NameVMs(s.Move), s.Move.From.Name, s.Move.To.Name, describeBytes(s.Bytes), display.Seconds(s.CopyS),
+		t.addRow("", approval.NameVMs(s.Move), s.Move.From.Name, s.Move.To.Name, measure.Bytes(s.Bytes), display.Seconds(s.CopyS),
 			fmt.Sprintf("%.0f ms", s.DowntimeMS), fmt.Sprintf("%.0f", s.GainCS), fmt.Sprintf("%.0f", s.CostCS), cause)
 	}
 	return t
@@ -82,7 +81,7 @@ func tabulatePlannedHosts(p *api.ClusterPlan) Table {
 		return before + " → " + after
 	}
 	describeShares := func(before, after *float64) string {
-		return describePair(display.IfKnown(before, display.Percent), display.IfKnown(after, display.Percent))
+		return describePair(display.IfKnown(before, measure.Percent), display.IfKnown(after, measure.Percent))
 	}
 	for _, h := range p.Hosts {
 		t.addRow("", h.Name, describePair(strconv.Itoa(h.Before.VMs), strconv.Itoa(h.After.VMs)),

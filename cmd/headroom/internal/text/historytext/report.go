@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 	"headroom/internal/verdict"
 )
 
@@ -284,12 +285,12 @@ func (r *Report) addGrowth(runway *api.Runway, t *api.MemoryTrend) {
 		r.addLimit("A memory trend takes 7 days of history from every host.")
 		return
 	}
-	allocated := fmt.Sprintf("Allocated memory is %s of %s", display.Memory(t.AllocatedMiB), display.Memory(t.CapacityMiB))
+	allocated := fmt.Sprintf("Allocated memory is %s of %s", measure.Size(t.AllocatedMiB), measure.Size(t.CapacityMiB))
 	if t.MiBPerDay == 0 {
 		r.addFinding("%s, and has shown no steady growth in %d days.", allocated, t.Days)
 		return
 	}
-	r.addFinding("%s, and grows by %s a week. At that rate, the memory reserve for N+1 %s, and all memory %s.", allocated, display.Memory(7*t.MiBPerDay),
+	r.addFinding("%s, and grows by %s a week. At that rate, the memory reserve for N+1 %s, and all memory %s.", allocated, measure.Size(7*t.MiBPerDay),
 		describeEnd(t, t.FailoverMiB, t.FailoverAt), describeEnd(t, t.CapacityMiB, t.FullAt))
 	r.addLimit("The trend is a straight line through %d days. Its N+1 compares only sums of memory; `headroom capacity` checks each VM.", t.Days)
 }
@@ -315,7 +316,7 @@ func (r *Report) addHost(h *api.HostReport) {
 			full = " That left it nearly full or overloaded for " + display.RoughDuration(e.FullS) + "."
 		}
 		r.addFinding("Since %s, those VMs of %s that have imported history peaked at %s of its %s cores (%s).%s",
-			e.From.Local().Format(time.DateOnly), h.Name, display.RoughCores(e.PeakCores), display.RoughCores(e.UsableCores), display.Minute(e.PeakAt), full)
+			e.From.Local().Format(time.DateOnly), h.Name, measure.RoughCores(e.PeakCores), measure.RoughCores(e.UsableCores), display.Minute(e.PeakAt), full)
 	}
 	if own.MeasuredFrom == nil {
 		r.addLimit("%s has no measurements of this period.", h.Name)

@@ -8,6 +8,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 func (r *Report) addSizes(a *api.Assessment) {
@@ -52,7 +53,7 @@ func adviseShrinking(vms []api.OversizedVM) string {
 		freed = append(freed, display.Count(vcpus, "vCPU"))
 	}
 	if memory > 0 {
-		freed = append(freed, display.Memory(memory))
+		freed = append(freed, measure.Size(memory))
 	}
 	return fmt.Sprintf("Resizing %s would free %s%s.", display.Count(len(vms), "oversized VM"), strings.Join(freed, " and "),
 		markProvisional(days < api.SettledSizeDays))
@@ -85,10 +86,10 @@ func tabulateSizes(a *api.Assessment, period string) []Table {
 	for _, vm := range a.Undersized {
 		var evidence []string
 		if vm.SaturatedShare > 0 {
-			evidence = append(evidence, "over 90 % CPU for "+display.Percent(vm.SaturatedShare)+" of the time")
+			evidence = append(evidence, "over 90 % CPU for "+measure.Percent(vm.SaturatedShare)+" of the time")
 		}
 		if vm.MemoryShare > 0 {
-			evidence = append(evidence, display.Percent(vm.MemoryShare)+" of its memory in use on average")
+			evidence = append(evidence, measure.Percent(vm.MemoryShare)+" of its memory in use on average")
 		}
 		under.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), strings.Join(evidence, "; "), describeDays(vm.Days))
 	}
@@ -96,16 +97,16 @@ func tabulateSizes(a *api.Assessment, period string) []Table {
 	over := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},
 		Note: "The suggestion is the peak of up to " + period + " plus 30 %. It does not cover rarer peaks."}
 	for _, vm := range a.Oversized {
-		peak := display.Cores(vm.PeakCores) + " vCPUs"
+		peak := measure.Cores(vm.PeakCores) + " vCPUs"
 		if vm.PeakMiB != nil {
-			peak += ", " + display.Memory(*vm.PeakMiB)
+			peak += ", " + measure.Size(*vm.PeakMiB)
 		}
 		over.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), peak, describeSize(vm.SuggestedVCPUs, vm.SuggestedMiB), describeDays(vm.Days))
 	}
 
 	idle := Table{Title: "Idle VMs", Head: []string{"VM", "Size", "Mean CPU use", "Mean traffic", "History"}}
 	for _, vm := range a.Idle {
-		idle.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), display.Cores(vm.Cores)+" vCPUs", display.Rate(vm.NetworkBps), describeDays(vm.Days))
+		idle.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), measure.Cores(vm.Cores)+" vCPUs", measure.Rate(vm.NetworkBps), describeDays(vm.Days))
 	}
 
 	_, _, growing := a.ListGuests()
@@ -113,7 +114,7 @@ func tabulateSizes(a *api.Assessment, period string) []Table {
 }
 
 func describeSize(vcpus int, memoryMiB float64) string {
-	return display.Count(vcpus, "vCPU") + ", " + display.Memory(memoryMiB)
+	return display.Count(vcpus, "vCPU") + ", " + measure.Size(memoryMiB)
 }
 
 func describeDays(days float64) string {

@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 var loadHead = []string{"Memory used", "Needed", "Allocated", "Peak CPU use", "Demand"}
@@ -17,15 +18,15 @@ func explainLoad(source, step string) string {
 }
 
 // MemoryCells are the guests' shares of the memory that their host has for them.
-type MemoryCells struct{ Used, Needed, Allocated string }
+type MemoryCells struct{ Needed, Allocated string }
 
 // DescribeMemory takes nil for a zone, or from an agent of an earlier release.
 func DescribeMemory(u *api.MemoryUse) MemoryCells {
 	if u == nil || u.UsableMiB <= 0 {
-		return MemoryCells{display.Absent, display.Absent, display.Absent}
+		return MemoryCells{display.Absent, display.Absent}
 	}
-	formatShare := func(mib float64) string { return display.Percent(mib / u.UsableMiB) }
-	return MemoryCells{display.IfKnown(u.UsedMiB, formatShare), display.IfKnown(u.NeededMiB, formatShare), formatShare(u.AllocatedMiB)}
+	formatShare := func(mib float64) string { return measure.Percent(mib / u.UsableMiB) }
+	return MemoryCells{display.IfKnown(u.NeededMiB, formatShare), formatShare(u.AllocatedMiB)}
 }
 
 // listLoadCells returns the cells below loadHead.
@@ -41,8 +42,8 @@ func listLoadCells(host string, a *api.Assessment, c *api.Capacity) []string {
 			needed = DescribeMemory(h.Memory).Needed
 		}
 	}
-	return []string{display.IfKnown(b.MemoryUse, display.Percent), needed, describeChange(b.MemoryBefore, &b.Memory),
-		display.IfKnown(b.PeakCPUUse, display.Percent), describeChange(b.PeakCPUBefore, b.PeakCPU)}
+	return []string{display.IfKnown(b.MemoryUse, measure.Percent), needed, describeChange(b.MemoryBefore, &b.Memory),
+		display.IfKnown(b.PeakCPUUse, measure.Percent), describeChange(b.PeakCPUBefore, b.PeakCPU)}
 }
 
 func tabulateHosts(r *api.ClusterReport, a *api.Assessment, c *api.Capacity) Table {
@@ -66,10 +67,10 @@ func tabulateHosts(r *api.ClusterReport, a *api.Assessment, c *api.Capacity) Tab
 }
 
 func describeChange(before, after *float64) string {
-	if before == nil || after == nil || display.Percent(*before) == display.Percent(*after) {
-		return display.IfKnown(after, display.Percent)
+	if before == nil || after == nil || measure.Percent(*before) == measure.Percent(*after) {
+		return display.IfKnown(after, measure.Percent)
 	}
-	return display.Percent(*before) + " → " + display.Percent(*after)
+	return measure.Percent(*before) + " → " + measure.Percent(*after)
 }
 
 func tabulateAdvice(list []api.Advice) Table {
@@ -98,7 +99,7 @@ func tabulateWaits(list []api.Consumer) Table {
 		Note: "`headroom explain VM --at TIME` names the cause."}
 	for _, c := range list {
 		if c.WorstAt != nil {
-			cells := []string{display.GuestName(c.Name, c.IsContainer), describeWait(&c), display.Percent(c.WorstWaitShare), display.Minute(*c.WorstAt)}
+			cells := []string{display.GuestName(c.Name, c.IsContainer), describeWait(&c), measure.Percent(c.WorstWaitShare), display.Minute(*c.WorstAt)}
 			t.Rows = append(t.Rows, Row{Cells: cells, VM: c.ID, At: *c.WorstAt})
 		}
 	}
@@ -108,7 +109,7 @@ func tabulateWaits(list []api.Consumer) Table {
 func tabulateGrowing(list []api.GrowingVM) Table {
 	t := Table{Title: "VMs whose memory use grows", Head: []string{"VM", "Memory", "Growth per day", "Full around"}}
 	for _, g := range list {
-		t.addRow(g.VM, g.Name, display.Memory(g.MemoryMiB), display.Memory(g.MiBPerDay), g.FullAt.Local().Format(time.DateOnly))
+		t.addRow(g.VM, g.Name, measure.Size(g.MemoryMiB), measure.Size(g.MiBPerDay), g.FullAt.Local().Format(time.DateOnly))
 	}
 	return t
 }

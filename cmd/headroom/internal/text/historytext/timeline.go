@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
 )
 
 // MetricStyle says how a metric is shown.
@@ -23,16 +24,16 @@ const (
 )
 
 var metricStyles = map[api.Metric]MetricStyle{
-	api.MetricCPU:             {ChartCPU, "used", "CPU(cores)", display.Cores},
-	api.MetricHostCPU:         {ChartCPU, "used by the host itself", "HOST-CPU(cores)", display.Cores},
-	api.MetricCPUWait:         {"CPU wait (cores)", "waiting for a CPU", "WAIT(cores)", display.Cores},
-	api.MetricMemoryUsed:      {ChartMemory, "used by the guest", "GUEST-MEMORY", display.Memory},
-	api.MetricMemoryResident:  {ChartMemory, "resident", "RESIDENT", display.Memory},
-	api.MetricMemoryAllocated: {ChartMemory, "allocated", "ALLOCATED", display.Memory},
-	api.MetricDiskRead:        {"Disk", "read", "DISK-READ", display.Rate},
-	api.MetricDiskWrite:       {"Disk", "written", "DISK-WRITE", display.Rate},
-	api.MetricNetRx:           {"Network", "received", "NET-RX", display.Rate},
-	api.MetricNetTx:           {"Network", "sent", "NET-TX", display.Rate},
+	api.MetricCPU:             {ChartCPU, "used", "CPU(cores)", measure.Cores},
+	api.MetricHostCPU:         {ChartCPU, "used by the host itself", "HOST-CPU(cores)", measure.Cores},
+	api.MetricCPUWait:         {"CPU wait (cores)", "waiting for a CPU", "WAIT(cores)", measure.Cores},
+	api.MetricMemoryUsed:      {ChartMemory, "used by the guest", "GUEST-MEMORY", measure.Size[float64]},
+	api.MetricMemoryResident:  {ChartMemory, "resident", "RESIDENT", measure.Size[float64]},
+	api.MetricMemoryAllocated: {ChartMemory, "allocated", "ALLOCATED", measure.Size[float64]},
+	api.MetricDiskRead:        {"Disk", "read", "DISK-READ", measure.Rate},
+	api.MetricDiskWrite:       {"Disk", "written", "DISK-WRITE", measure.Rate},
+	api.MetricNetRx:           {"Network", "received", "NET-RX", measure.Rate},
+	api.MetricNetTx:           {"Network", "sent", "NET-TX", measure.Rate},
 	api.MetricDiskIOPS:        {"Disk requests (IOPS)", "requests", "IOPS", display.IOPS},
 	api.MetricDiskLatency:     {"Disk latency", "latency", "LATENCY", display.Latency},
 	api.MetricLostCPU:         {chartLoss, "CPU", "LOST-CPU", display.LossShare},
@@ -58,7 +59,7 @@ func StyleOf(m api.Metric) MetricStyle {
 	if style, ok := metricStyles[m]; ok {
 		return style
 	}
-	return MetricStyle{string(m), string(m), string(m), display.Cores}
+	return MetricStyle{string(m), string(m), string(m), measure.Cores}
 }
 
 // StyleIn is StyleOf for the values of a timeline. The loss of a host is a sum over its VMs, and so no share.
@@ -67,7 +68,7 @@ func StyleIn(t *api.Timeline, m api.Metric) MetricStyle {
 	if t.IsHost && style.Chart == chartLoss {
 		style.Chart += " (VM-seconds per second)"
 		style.Column += "(VM-s/s)"
-		style.Format = display.Cores
+		style.Format = measure.Cores
 	}
 	return style
 }

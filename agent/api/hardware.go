@@ -1,0 +1,45 @@
+package api
+
+import (
+	"fmt"
+
+	"headroom/internal/measure"
+	"headroom/internal/plural"
+)
+
+// HostHardware has a host's own figures, as lscpu, free and its platform show them. Unlike its usable cores and memory,
+// its size does not depend on its load or its settings.
+type HostHardware struct {
+	// Cores are physical ones; 0: not known, as when a cpuset hides some.
+	Cores int `json:"cores,omitempty"`
+	// Threads are the CPUs that the kernel lists.
+	Threads int `json:"threads"`
+	// MemoryMiB is all memory that the kernel has.
+	MemoryMiB float64 `json:"memory_mib"`
+	// MemoryUse is the share of MemoryMiB that is in use now, also by the host itself.
+	MemoryUse float64 `json:"memory_use"`
+}
+
+// DescribeCPU returns a text such as "8 cores with 16 threads".
+func (h *HostHardware) DescribeCPU() string {
+	switch {
+	case h.Cores == 0:
+		return plural.Count(h.Threads, "CPU")
+	case h.Threads > h.Cores:
+		return fmt.Sprintf("%s with %d threads", plural.Count(h.Cores, "core"), h.Threads)
+	}
+	return plural.Count(h.Cores, "core")
+}
+
+// Describe returns a text such as "8 cores with 16 threads, 64 GiB".
+func (h *HostHardware) Describe() string { return h.DescribeCPU() + ", " + measure.Size(h.MemoryMiB) }
+
+// DescribeMemoryUse returns a text such as "40 % of 64 GiB".
+func (h *HostHardware) DescribeMemoryUse() string {
+	return measure.Percent(h.MemoryUse) + " of " + measure.Size(h.MemoryMiB)
+}
+
+// describeUsable names a capacity for VMs, so that nobody takes it for the size of the hardware.
+func describeUsable(cores, memoryMiB float64) string {
+	return fmt.Sprintf("%s cores and %s usable for VMs", measure.RoughCores(cores), measure.Size(memoryMiB))
+}
