@@ -122,7 +122,7 @@ func TestOfflineGuestMigratesOnlyWithItsFlags(t *testing.T) {
 			{fakeGuest{isRunning: true}, api.MigrateRequest{Offline: true}, "add --restart-containers"},
 			{fakeGuest{localDisks: "its disk is local"}, api.MigrateRequest{Offline: true}, "its disk is local"},
 			{fakeGuest{}, api.MigrateRequest{Offline: true, To: "h0"}, "dns is already on h0"},
-			{fakeGuest{isRunning: true, memoryMiB: huge}, api.MigrateRequest{RestartContainers: true}, "MiB are free"},
+			{fakeGuest{isRunning: true, memoryMiB: huge}, api.MigrateRequest{RestartContainers: true}, "GiB are free"},
 			{fakeGuest{memoryMiB: huge, localDisks: "local"}, api.MigrateRequest{Offline: true, WithDisks: true, To: "h1"}, "<nil>"},
 		} {
 			c.guest.node = "h0"

@@ -34,7 +34,7 @@ func (a troubledAgent) Cluster(context.Context, time.Duration) api.Cluster {
 		}
 		for n := range v.VMCount {
 			name := fmt.Sprint("vm", 10*i+n)
-			v.VMs = append(v.VMs, api.OverviewVM{ID: name, Name: name, State: "running"})
+			v.VMs = append(v.VMs, api.OverviewVM{ID: name, Name: name, State: "running", DemandCores: new(0.5)})
 		}
 		c.Rolling.Hosts = append(c.Rolling.Hosts, api.RollingHost{Name: h.Name, Stage: api.StagePending})
 	}
