@@ -17,7 +17,7 @@ type HostHardware struct {
 	// MemoryMiB is all memory that the kernel has.
 	MemoryMiB float64 `json:"memory_mib"`
 	// MemoryUse is the share of MemoryMiB that is in use now, also by the host itself.
-	MemoryUse float64 `json:"memory_use"`
+	MemoryUse float64 `json:"memory_use,omitempty"`
 }
 
 // DescribeCPU returns a text such as "8 cores with 16 threads".

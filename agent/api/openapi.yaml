@@ -3884,7 +3884,6 @@ components:
       required:
       - threads
       - memory_mib
-      - memory_use
       type: object
     HostRefusal:
       description: HostRefusal is a host that cannot take a new VM.
@@ -6252,7 +6251,7 @@ components:
         hardware:
           allOf:
           - $ref: '#/components/schemas/HostHardware'
-          description: hardware is that of the host like, whose capacity for VMs is cores and memory_mib. It is missing for an older agent.
+          description: hardware is that of the host like, whose capacity for VMs is cores and memory_mib. It is missing for an older agent. It has no MemoryUse, so that equal advice compares as equal.
         fewest_hosts:
           description: fewest_hosts and most_hosts are needed at the slowest and the fastest growth that agrees with the history.
           type: integer

@@ -106,7 +106,8 @@ type RunwayExtension struct {
 	Cores     float64 `json:"cores"`
 	MemoryMiB float64 `json:"memory_mib"`
 	// Hardware is that of the host Like, whose capacity for VMs is Cores and MemoryMiB. It is missing for an older agent.
-	Hardware *HostHardware `json:"hardware,omitempty"`
+	// It has no MemoryUse, so that equal advice compares as equal.
+	Hardware HostHardware `json:"hardware,omitzero"`
 	// FewestHosts and MostHosts are needed at the slowest and the fastest growth that agrees with the history.
 	FewestHosts int `json:"fewest_hosts,omitempty"`
 	MostHosts   int `json:"most_hosts,omitempty"`
@@ -225,7 +226,7 @@ func (r Runway) HasGrowth() bool {
 
 func (e RunwayExtension) describe() string {
 	size := describeUsable(e.Cores, e.MemoryMiB)
-	if e.Hardware != nil {
+	if e.Hardware != (HostHardware{}) {
 		size = e.Hardware.Describe()
 	}
 

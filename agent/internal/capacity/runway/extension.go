@@ -42,7 +42,11 @@ func (f *forecast) addRemedy(out *api.Runway) {
 	}
 	out.Extension = &api.RunwayExtension{Hosts: count, Like: best.Name, Cores: float64(best.Size().CPU), MemoryMiB: float64(best.Memory),
 		FewestHosts: f.countHosts(slow, best, 0, count-1), MostHosts: f.countHosts(fast, best, count, 2*maxNewHosts)}
-	out.Extension.Hardware = view.DescribeHardware(best.Machine)
+
+	if hardware := view.DescribeHardware(best.Machine); hardware != nil {
+		hardware.MemoryUse = 0
+		out.Extension.Hardware = *hardware
+	}
 }
 
 func (f *forecast) predictGrowth(days float64) (slow, expected, fast room.Scenario) {
