@@ -39,7 +39,9 @@ func (c *Cluster) getQDevice(*request) (any, error) {
 func (c *Cluster) getOptions(*request) (any, error) {
 	out := object{"keyboard": "en-us", "allowed-tags": []string{}}
 	if c.rebalances {
-		out["crs"] = object{"ha": "dynamic", "ha-auto-rebalance": 1}
+		out["crs"] = object{"ha": c.findScheduler(), "ha-auto-rebalance": 1}
+	} else if c.scheduler != "" {
+		out["crs"] = object{"ha": c.scheduler}
 	}
 	return out, nil
 }

@@ -27,6 +27,7 @@ import (
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
 	"headroom/tests/lab/tiny"
+	"headroom/tests/proxmox/judge"
 )
 
 // Cluster is the stand-in and its agents. Make it with Up.
@@ -60,6 +61,8 @@ type state struct {
 	ha         haManager
 	ceph       cephState
 	rebalances bool
+	scheduler  judge.Scheduler   // see findScheduler
+	favoured   string            // a node that wins against all scores, as it might under another load
 	version    int               // of Proxmox VE
 	modes      map[string]string // of the nodes' resource managers, if not "active"
 	groups     []object          // of HA in version 8
@@ -107,7 +110,7 @@ type state struct {
 	isTidy bool
 	// storageGrowth is theirs in the RRD, in bytes a day.
 	storageGrowth int64
-	// hardware is by node. Only an assessment asks for it.
+	// hardware is by node, for an assessment and for HA's schedulers.
 	hardware map[string]hardware
 	// hasLatency applies answerTimes without a lab too.
 	hasLatency bool

@@ -34,8 +34,12 @@ type guest struct {
 	haState string // "": it is not under HA
 	// haTarget is the node to which HA is migrating it.
 	haTarget string
-	// isRestarting is true while HA has a container shut down for a migration.
-	isRestarting bool
+	// isRestarting is true while HA has a container shut down for a migration, and after the failure of its node.
+	isRestarting        bool
+	roundsUntilRecovery int
+	// After a recovery, it may lack its disks or have those of an old replica. startFailure is why it has stayed down.
+	lacksDisks, hasOldData bool
+	startFailure           error
 	// evacuatedFrom is the node to which HA returns it after the maintenance mode.
 	evacuatedFrom string
 	// failback and group are HA's.

@@ -62,13 +62,20 @@ func (c *Cluster) playHARound() {
 	}
 	c.ha.accepted, c.ha.roundsWithoutQuorum = maps.Clone(c.ha.requests), 0
 	clear(c.ha.requests)
-	services := c.listServices()
-	slices.SortFunc(services, func(a, b *guest) int { return cmp.Compare(a.serviceID(), b.serviceID()) })
+	services := c.listServicesByID()
+	c.recoverServices(services)
 	for _, g := range services {
 		if g.haState == "started" && !g.isRestarting && !c.offline[g.node] {
 			c.placeService(g)
 		}
 	}
+}
+
+// listServicesByID has the order in which HA handles them.
+func (c *Cluster) listServicesByID() []*guest {
+	services := c.listServices()
+	slices.SortFunc(services, func(a, b *guest) int { return cmp.Compare(a.serviceID(), b.serviceID()) })
+	return services
 }
 
 // placeService follows next_state_started (pve-ha-manager, PVE/HA/Manager.pm). Maintenance mode leaves stopped guests alone.

@@ -3,6 +3,7 @@ package proxmox
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,29 +76,48 @@ func (c *Cluster) isOpen(node string) bool {
 	return !c.offline[node] && c.modes[node] != maintenanceMode
 }
 
-// chooseNode follows select_service_node (pve-ha-manager 4.0.7 and 5.2.0, PVE/HA/Manager.pm). It knows nothing of memory,
+// chooseNode follows select_service_node (pve-ha-manager 4.0.7 and 5.2.0, PVE/HA/Manager.pm). It knows nothing of free memory,
 // storage or replicas. A guest without failback stays on any allowed node, so it does not return after maintenance.
 func (c *Cluster) chooseNode(g *guest) string {
-	affinity := c.findAffinity(g)
-	nodes := slices.DeleteFunc(c.nodeNames(), func(node string) bool {
-		return !c.isOpen(node) || affinity.isStrict && affinity.findPriority(node) < 0
-	})
-	if !affinity.hasFailback && slices.Contains(c.applyResourceAffinity(g, nodes), g.node) {
+	if !c.findAffinity(g).hasFailback && slices.Contains(c.applyResourceAffinity(g, c.listAllowedNodes(g)), g.node) {
 		return g.node
 	}
-	highest := -1
-	for _, node := range nodes {
-		highest = max(highest, affinity.findPriority(node))
-	}
-	nodes = slices.DeleteFunc(nodes, func(node string) bool { return affinity.findPriority(node) < highest })
-	nodes = c.applyResourceAffinity(g, nodes)
+
+	nodes := c.listBestNodes(g)
 	switch {
 	case slices.Contains(nodes, g.evacuatedFrom):
 		return g.evacuatedFrom
 	case len(nodes) == 0 || slices.Contains(nodes, g.node):
 		return g.node
 	}
-	return slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(c.countServices(a), c.countServices(b)) })
+	return c.rankNodes(g, nodes)[0]
+}
+
+func (c *Cluster) listAllowedNodes(g *guest) []string {
+	affinity := c.findAffinity(g)
+	return slices.DeleteFunc(c.nodeNames(), func(node string) bool {
+		return !c.isOpen(node) || affinity.isStrict && affinity.findPriority(node) < 0
+	})
+}
+
+// listBestNodes returns the allowed nodes of the highest priority, less those that resource affinity excludes.
+func (c *Cluster) listBestNodes(g *guest) []string {
+	affinity, nodes := c.findAffinity(g), c.listAllowedNodes(g)
+	highest := -1
+	for _, node := range nodes {
+		highest = max(highest, affinity.findPriority(node))
+	}
+
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { return affinity.findPriority(node) < highest })
+	return c.applyResourceAffinity(g, nodes)
+}
+
+// rankNodes sorts nodes by the scheduler's score, and then by name.
+func (c *Cluster) rankNodes(g *guest, nodes []string) []string {
+	scores := c.scoreNodes(g)
+	scores[c.favoured] = math.Inf(-1)
+	slices.SortFunc(nodes, func(a, b string) int { return cmp.Or(cmp.Compare(scores[a], scores[b]), cmp.Compare(a, b)) })
+	return nodes
 }
 
 // applyResourceAffinity simplifies PVE/HA/Rules/ResourceAffinity.pm (pve-ha-manager 5.2.0): the first partner decides,
@@ -113,16 +133,4 @@ func (c *Cluster) applyResourceAffinity(g *guest, nodes []string) []string {
 		}
 	}
 	return nodes
-}
-
-// countServices is the score of PVE/HA/Usage/Basic.pm. Version 5.2.0 also counts running guests without HA
-// (recompute_online_node_usage in PVE/HA/Manager.pm), and 4.0.7 does not.
-func (c *Cluster) countServices(node string) (count int) {
-	for _, g := range c.listAll() {
-		isCounted := g.haState != "" && g.haState != "stopped" || c.version >= 9 && g.process != nil
-		if isCounted && g.occupies(node) {
-			count++
-		}
-	}
-	return count
 }

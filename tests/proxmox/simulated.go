@@ -70,6 +70,7 @@ func simulate(t *testing.T, nodes []judge.Node, play func(*simulation)) {
 			k.writeFile("etc/headroom/proxmox.token", token)
 			k.writeSockets()
 			s.nodes = append(s.nodes, n.Name)
+			s.hardware[n.Name] = hardware{cores: judge.NodeCores, threads: judge.NodeCores, memoryMiB: n.MemoryMiB}
 			s.hosts[n.Name] = &simulatedNode{kernel: k, mesh: s.network.Add(n.Name), stopAgent: func() {}}
 		}
 		s.managing.Go(s.runHA)

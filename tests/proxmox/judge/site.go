@@ -21,6 +21,16 @@ const (
 	ZFS  Storage = "ZFS"
 )
 
+// Scheduler is how HA chooses among the nodes that its rules allow.
+type Scheduler string
+
+// The schedulers. Version 8 lacks Dynamic.
+const (
+	Basic   Scheduler = "basic"
+	Static  Scheduler = "static"
+	Dynamic Scheduler = "dynamic"
+)
+
 // Site is a cluster. One of two nodes has a QDevice.
 type Site struct {
 	Version int
