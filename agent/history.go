@@ -24,9 +24,10 @@ func (a *Agent) noteOthersMigration(m driver.OthersMigration) {
 		a.gate.NoteManualDeparture()
 	}
 	a.migrations.Expect(planner.VM{ID: m.VM, Name: m.Name}, planner.Decision{}, cause)
-	a.migrations.Update(migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true},
-		records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
-	a.log.Info("a VM was migrated outside headroom", "vm", m.Name, "to", m.To)
+	update := migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true}
+	record := a.migrations.Update(update, records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
+
+	a.log.With("vm", m.Name, "to", m.To).Info("a VM was migrated outside headroom", explainMigration(&record, m.Reference)...)
 	a.publish("migration", string(m.VM), fmt.Sprintf("%s: migrated outside headroom to %s", m.Name, m.To))
 }
 

@@ -273,20 +273,6 @@ func (a *Agent) endArrival(u migration.Update) {
 	}
 }
 
-// logMigration logs the start of a copy at its source, and the end of a migration on both hosts.
-func (a *Agent) logMigration(u migration.Update, m *records.Migration) {
-	about := []any{"vm", m.VMName, "from", m.From, "to", m.To, "attempt", m.Attempt}
-	switch {
-	case u.Closed:
-		a.log.Info("migration ended", append(about, "outcome", m.Outcome, "reason", m.Reason)...)
-	case u.State == string(negotiate.SourceMigrating):
-		a.log.Info("migration started", append(about, "cause", m.Cause)...)
-		if m.BackupLoss != "" {
-			a.log.Warn("a migration ends the backups of a guest", append(about, "reason", m.BackupLoss)...)
-		}
-	}
-}
-
 // findVMName returns the UUID if this host does not know the VM.
 func (a *Agent) findVMName(id string) string { return cmp.Or(a.recallVMName(id), id) }
 

@@ -35,6 +35,8 @@ type Update struct {
 	State   string // as in the journal
 	Closed  bool   // this was the last change
 	Reason  string
+	// Reference is how a manager names the VM; "": there is no manager.
+	Reference string
 	// Cancelled is set with Done if an operator has cancelled the migration. Neither host has failed.
 	Cancelled bool
 	// Interrupted is the same for a VM that was changed or shut down during its copy, or whose agent restarted before it.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/migration"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -74,6 +75,9 @@ func (l *Migrations) Expect(vm planner.VM, d planner.Decision, cause string) {
 	m := Migration{Migration: api.Migration{VM: string(vm.ID), VMName: vm.Name, Cause: cause, DecisionID: ShortID(d.ID)}}
 	m.Method, m.backup = string(vm.Method), vm.Backup
 	m.Purpose = api.Purpose(d.MigrationCause())
+	if d.ID != "" { // otherwise no planning round has chosen it
+		m.Summary = decisiontext.OfCause(&d)
+	}
 	if e := d.Evaluation; e != nil {
 		m.PredictedCopy, m.PredictedBlackout = e.Cost.CopyTime, e.Cost.Blackout
 		m.PredictedCopyS, m.PredictedBlackoutMS = api.Seconds(m.PredictedCopy), api.Milliseconds(m.PredictedBlackout)

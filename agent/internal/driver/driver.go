@@ -213,6 +213,8 @@ type OthersMigration struct {
 	VM       planner.VMID
 	Name, To string
 	Attempt  planner.Attempt
+	// Reference is as in platform.Domain.
+	Reference string
 	// IsAutomatic is true if the manager has decided it, and not a person.
 	IsAutomatic bool
 }

@@ -191,5 +191,5 @@ func (d *Driver) findLeftover(ctx context.Context, vm planner.VMID, a *arrival) 
 
 func (d *Driver) notifyArrival(vm planner.VMID, a *arrival, reason string) {
 	d.agent.Notify(migration.Update{VM: vm, Attempt: a.Attempt, Role: migration.RoleDestination, Peer: a.Host, State: string(a.State),
-		Closed: a.State == negotiate.DestOwned || a.State == negotiate.DestReleased, Reason: reason})
+		Closed: a.State == negotiate.DestOwned || a.State == negotiate.DestReleased, Reason: reason, Reference: a.Request.Reference})
 }

@@ -266,7 +266,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 		r.addMigration(d.agent.ID, r.Migrations, r.SentAway)
 		delete(d.seen, vm)
 	}
-	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,
+	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host, Reference: dep.Request.Reference,
 		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Interrupted: isInterrupted, Reason: reason, Done: &result})
 	d.noteRecord(vm, r) // last, so that no snapshot frees the VM before the planner can know the outcome
 }
@@ -297,7 +297,8 @@ func (d *Driver) isDeparting(vm planner.VMID, dep departure) bool {
 }
 
 func (d *Driver) notifyDeparture(vm planner.VMID, dep departure) {
-	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host, State: string(dep.State)})
+	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host, Reference: dep.Request.Reference,
+		State: string(dep.State)})
 }
 
 func (d *Driver) raiseAlarm(vm planner.VMID, text string) {

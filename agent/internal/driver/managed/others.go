@@ -161,7 +161,8 @@ func (d *Driver) handOverHistory(ctx context.Context, s sighting, place *Place) 
 	r.addMigration(d.agent.ID, r.Migrations, time.Now())
 	d.noteRecord(s.vm, r)
 	d.mu.Unlock()
-	d.agent.NoteOthersMigration(driver.OthersMigration{VM: s.vm, Name: s.name, Attempt: r.Attempt, To: node, IsAutomatic: place.IsAutomatic})
+	d.agent.NoteOthersMigration(driver.OthersMigration{VM: s.vm, Name: s.name, Reference: s.reference, Attempt: r.Attempt, To: node,
+		IsAutomatic: place.IsAutomatic})
 
 	peers := d.agent.Cluster.List()
 	i := slices.IndexFunc(peers, func(p planner.Peer) bool { return p.Alive && hostname.Same(p.Name, node) })

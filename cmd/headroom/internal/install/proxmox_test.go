@@ -19,14 +19,14 @@ list() { echo "[{\"$1id\":\"other\"}$(cat $1 2>/dev/null)]"; }
 [ "$(grep -c ^pveum calls)" != "$FAILING" ] || fail "cfs-lock 'file-user_cfg' error: no quorum!"
 case "$*" in
 "role list --output-format json" | "user list --output-format json") list $1 ;;
-"role add HeadroomRead --privs Sys.Audit,VM.Audit,Datastore.Audit" | "user add headroom@pve") add $1 $3 ;;
+"role add HeadroomRead --privs Sys.Audit,VM.Audit,Datastore.Audit" | "user add headroom@pve --comment "*"headroom migrations"*) add $1 $3 ;;
 "role modify HeadroomRead --append 1 --privs Sys.Audit,VM.Audit,Datastore.Audit") need role ;;
 "acl modify / --users headroom@pve --roles HeadroomRead") need role; need user ;;
 "user token list headroom@pve --output-format json") need user; if [ -n "$LAST_NODE" ] && [ ! -e token ]; then echo []; else list token; fi ;;
 "acl list --output-format json") if [ -e user ]; then echo '[{"path":"/","roleid":"HeadroomRead","ugid":"headroom@pve"}]'; else echo []; fi ;;
 "user delete headroom@pve" | "role delete HeadroomRead") need $1; rm $1 ;;
 "user token remove headroom@pve agent-pve1") need token; rm token ;;
-"user token add headroom@pve agent-pve1 --privsep 0 --output-format json")
+"user token add headroom@pve agent-pve1 --privsep 0 --comment "*"headroom migrations"*" --output-format json")
   need user; add token $5
   echo '{"full-tokenid":"headroom@pve!agent-pve1","info":{"privsep":"0"},"value":"` + mockSecret + `"}' ;;
 *) fail "unknown command: $*" ;;

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/migrationcause"
 )
 
 // Entry is a migration that is planned, runs or has ended, as a line of a table.
@@ -46,17 +47,11 @@ func ListMigrations(c *api.Cluster, now time.Time, most int) []Entry {
 
 // DescribeCause says why a VM migrated. It is empty if the record does not tell.
 func DescribeCause(m *api.Migration, now time.Time) string {
+	why := migrationcause.Describe(m)
+
 	switch {
-	case m.Summary != "":
-		return m.Summary
-	case m.Cause == "operator":
-		return "an operator requested it"
-	case m.Cause == "other", m.Cause == "manager":
-		return "the manager or one of its users moved it"
-	case m.Purpose == "return":
-		return "it returns after a drain"
-	case m.Purpose == "make-room":
-		return "it frees capacity for a VM of an overloaded host"
+	case why != "":
+		return why
 	case m.Purpose != "" && m.Purpose != "contention": // the decision's reason says it
 	case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
 		return m.From + " was short of " + nameResource(m.Resource)

@@ -1,0 +1,21 @@
+// Package migrationcause says why a guest migrated, in the same words for the system log and for all front ends.
+package migrationcause
+
+import "headroom/agent/api"
+
+// Describe returns "" for a record that lacks the reason, such as the destination's, or that of an earlier release.
+func Describe(m *api.Migration) string {
+	switch {
+	case m.Summary != "":
+		return m.Summary
+	case m.Cause == "operator":
+		return "an operator requested it"
+	case m.Cause == "other", m.Cause == "manager":
+		return "the manager or one of its users moved it"
+	case m.Purpose == "return":
+		return "it returns after a drain"
+	case m.Purpose == "make-room":
+		return "it frees capacity for a VM of an overloaded host"
+	}
+	return ""
+}
