@@ -42,11 +42,16 @@ type recordedAgent struct {
 
 // assessCluster needs at least one host without a failure.
 func assessCluster(ctx context.Context, r agentless.Request, recorded *recording.Cluster, setDriver func(*Options)) (out agentless.Result, err error) {
-	r.NoteProgress("Checking N+1 and the runway")
 	s := assessment{recorded: recorded}
 	if err := s.openAgents(ctx, setDriver); err != nil {
 		return out, err
 	}
+	if r.Place != nil {
+		out.Placements, err = s.placeVMs(ctx, *r.Place)
+		return out, err
+	}
+
+	r.NoteProgress("Checking N+1 and the runway")
 	out.Capacity, err = s.agents[0].failover.CapacityIf(ctx, r.Scenario)
 	if errors.Is(err, api.ErrNotFound) { // its own text advises commands that need agents
 		named := append([]string{r.Scenario.VMLike, r.Scenario.HostLike}, r.Scenario.Without...)

@@ -60,6 +60,8 @@ type Drain struct {
 	ForSleep bool `json:"for_sleep,omitempty"`
 	// Why a planned drain is not expected to empty the host; only in the response to the drain request.
 	Warning string `json:"warning,omitempty"`
+	// Terraform is only in the response to the drain request.
+	Terraform *TerraformNotice `json:"terraform,omitempty"`
 	// Advice is what else the platform needs before this host is rebooted.
 	Advice string `json:"advice,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.

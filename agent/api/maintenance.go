@@ -39,6 +39,8 @@ type DrainPlan struct {
 	Now    DrainWindow  `json:"now"`
 	Best   DrainWindow  `json:"best"`
 	Silent []SilentHost `json:"silent"`
+	// Terraform is as in the response to the drain request.
+	Terraform *TerraformNotice `json:"terraform,omitempty"`
 	// Destinations are the hosts that get VMs, the one with the fullest memory first.
 	Destinations []DrainDestination `json:"destinations,omitempty"`
 	// Peaks are compared with the capacity of the hosts that take VMs meanwhile. They do not affect Fits.

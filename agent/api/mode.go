@@ -16,6 +16,15 @@ type Mode struct {
 	IsLocked   bool   `json:"locked"` // agent.lock_mode
 	// Lowered is absent while the mode in effect is the one that was set.
 	Lowered *LoweredMode `json:"lowered,omitempty"`
+	// Terraform is only in the response to a request that sets mode auto.
+	Terraform *TerraformNotice `json:"terraform,omitempty"`
+}
+
+// TerraformNotice is a reminder that Terraform can recreate a migrated guest. A host sends it if the tags or notes of a running guest
+// name Terraform or OpenTofu, and otherwise until its first migration by a drain or by the planner.
+type TerraformNotice struct {
+	Guests []string `json:"guests,omitempty"` // the first few of those guests
+	Count  int      `json:"count"`            // of all those guests
 }
 
 // LoweredMode says why a host only advises, although a higher mode was set.

@@ -2906,6 +2906,10 @@ components:
         warning:
           description: Why a planned drain is not expected to empty the host; only in the response to the drain request.
           type: string
+        terraform:
+          allOf:
+          - $ref: '#/components/schemas/TerraformNotice'
+          description: terraform is only in the response to the drain request.
         advice:
           description: advice is what else the platform needs before this host is rebooted.
           type: string
@@ -3011,6 +3015,10 @@ components:
           items:
             $ref: '#/components/schemas/SilentHost'
           type: array
+        terraform:
+          allOf:
+          - $ref: '#/components/schemas/TerraformNotice'
+          description: terraform is as in the response to the drain request.
         destinations:
           description: destinations are the hosts that get VMs, the one with the fullest memory first.
           items:
@@ -4701,6 +4709,10 @@ components:
           allOf:
           - $ref: '#/components/schemas/LoweredMode'
           description: lowered is absent while the mode in effect is the one that was set.
+        terraform:
+          allOf:
+          - $ref: '#/components/schemas/TerraformNotice'
+          description: terraform is only in the response to a request that sets mode auto.
       required:
       - mode
       - configured
@@ -6936,6 +6948,20 @@ components:
       - daily
       - host_hours
       - limit
+      type: object
+    TerraformNotice:
+      description: TerraformNotice is a reminder that Terraform can recreate a migrated guest. A host sends it if the tags or notes of a running guest name Terraform or OpenTofu, and otherwise until its first migration by a drain or by the planner.
+      properties:
+        guests:
+          description: the first few of those guests
+          items:
+            type: string
+          type: array
+        count:
+          description: of all those guests
+          type: integer
+      required:
+      - count
       type: object
     Timeline:
       description: Timeline is the history of a VM on all its hosts, or that of a host.

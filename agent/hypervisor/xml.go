@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/terraform"
 )
 
 // parseDomain parses the description of a domain. If headroom's metadata is malformed, the
@@ -59,6 +60,7 @@ func parseDomain(text string) (Domain, error) {
 			d.AddBlocker(blocker.New(blocker.TiedToHost, manager+" manages it").WithRemedy("move it with " + manager))
 		}
 	}
+	d.NamesTerraform = terraform.IsNamedIn(x.Title, x.Description) || x.Metadata != nil && terraform.IsNamedIn(x.Metadata.XML)
 	readHardware(&d, &x)
 	readPlacement(&d, &x)
 	if x.Devices != nil {

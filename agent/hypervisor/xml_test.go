@@ -3,6 +3,7 @@ package hypervisor
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -80,6 +81,33 @@ func TestVMsOfOtherManagersStay(t *testing.T) {
 		if d.Migratable != (c.manager == "") || !strings.Contains(d.MigrationBlocker, c.manager) {
 			t.Errorf("%s: migratable %t, %q; want %q named", c.metadata, d.Migratable, d.MigrationBlocker, c.manager)
 		}
+	}
+}
+
+func TestTerraformIsFoundInNotesAndMetadata(t *testing.T) {
+	for element, want := range map[string]bool{
+		"<title>made by OpenTofu</title>":                                    true,
+		"<description>Managed by Terraform</description>":                    true,
+		`<metadata><s:tool xmlns:s="urn:site">terraform</s:tool></metadata>`: true,
+		"<description>made by hand</description>":                            false,
+	} {
+		d, err := parseDomain("<domain type='kvm'><name>terraform-runner</name>" + element + "</domain>")
+		if err != nil || d.NamesTerraform != want {
+			t.Errorf("%s: %t, %v", element, d.NamesTerraform, err)
+		}
+	}
+}
+
+func TestPinOfTheTerraformGuideIsUnderstood(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/guide/terraform.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	metadata := regexp.MustCompile(`<h:vm .*</h:vm>`).FindString(string(guide))
+	d, err := parseDomain("<domain type='kvm'><name>x</name><metadata>" + metadata + "</metadata></domain>")
+	if err != nil || d.Metadata.Pin != "here" {
+		t.Errorf("%s: %+v, %v", metadata, d.Metadata, err)
 	}
 }
 

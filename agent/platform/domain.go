@@ -89,6 +89,8 @@ type Domain struct {
 	Reference string
 	// Alias is the configured name, if Name differs from it because another guest has the same.
 	Alias string
+	// NamesTerraform means that its tags or notes mention Terraform or OpenTofu.
+	NamesTerraform bool `json:"-"`
 	// Backup is nil unless the guest's backups would end on some hosts.
 	Backup *BackupCoverage
 	// Cgroup is the name of the VM's own cgroup, without those above it; "": it has libvirt's, or none.

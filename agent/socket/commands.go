@@ -112,6 +112,16 @@ func (s *Source) checkQuorum(isConfirmed bool) api.QuorumCheck {
 
 // SetDrain orders this host to be drained, or takes the order back.
 func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
+	notice := s.findTerraformNotice() // before the first guest leaves
+
+	out, err := s.changeDrain(on, r)
+	if on && err == nil {
+		out.Terraform = notice
+	}
+	return out, err
+}
+
+func (s *Source) changeDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	_, was := s.opts.Orders.Draining()
 	request, err := drain.NewRequest(r, time.Now())
 	switch {
@@ -182,6 +192,7 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 	}
 	plan, err := s.drainer.PreviewDrain(ctx, r)
 	plan.Shutdown = verdict
+	plan.Terraform = s.findTerraformNotice()
 	plan.Quorum = s.checkQuorum(isConfirmed)
 	if len(plan.Repair) > 0 && s.opts.Advisor != nil {
 		s.opts.Advisor.RememberRepair(plan.Repair)

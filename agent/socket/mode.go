@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"headroom/agent/api"
+	"headroom/planner"
 )
 
 // Mode returns the mode of this host.
@@ -25,5 +26,10 @@ func (s *Source) SetMode(mode string) (api.Mode, error) {
 		return api.Mode{}, fmt.Errorf("%w: the mode of this agent cannot be set", api.ErrConflict)
 	}
 	err := s.opts.SetMode(mode)
-	return s.Mode(), err
+
+	out := s.Mode()
+	if err == nil && mode == string(planner.ModeAuto) {
+		out.Terraform = s.findTerraformNotice()
+	}
+	return out, err
 }

@@ -25,7 +25,12 @@ With --proxmox, the command needs no agents. It reads a cluster of Proxmox VE th
 API of one node, with GET requests only. The token needs the role PVEAuditor on /, and comes
 from --proxmox-token-file or ` + tokenVariable + `, as USER@REALM!NAME=SECRET.`
 
-// agentlessFlags let report and capacity read a manager's API in place of asking agents.
+var (
+	errAgentlessReserve = fmt.Errorf("%w: only agents can reserve a slot; with --proxmox, place several VMs together with --count", cli.ErrUsage)
+	errAgentlessXML     = fmt.Errorf("%w: --xml is for libvirt; with --proxmox, give --vcpus and --memory, or --like", cli.ErrUsage)
+)
+
+// agentlessFlags let report, capacity and place read a manager's API in place of asking agents.
 type agentlessFlags struct {
 	url, tokenFile, caFile, fingerprint string
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/tests/proxmox"
 )
@@ -46,6 +47,14 @@ func TestCommandsWithoutAgents(t *testing.T) {
 		{"capacity --proxmox-fingerprint :", "32 pairs", cli.ExitUsage},
 		{"capacity --proxmox-ca token", "no certificate", cli.ExitFailed},
 		{"capacity --proxmox-token-file " + string(token), "name of a file", cli.ExitUsage},
+		{"place --size large" + ca, "Start the VM on pve2", cli.ExitOK},
+		{"place new --count 2 --like vm100 --anti-affinity group:new --map" + ca, "{\n  \"new-1\": \"pve2\",\n  \"new-2\": \"pve1\"\n}\n", cli.ExitOK},
+		{"place vm100 --size small -q" + ca, "\npve1\n", cli.ExitOK},
+		{"place --vcpus 1 --memory 4T" + ca, "no host takes the VM", cli.ExitCode(api.ErrConflict)},
+		{"place --size small --map" + ca, "needs the VM's name", cli.ExitUsage},
+		{"place new --size small --map -q" + ca, "choose --map or --quiet", cli.ExitUsage},
+		{"place new --size small --reserve" + ca, "only agents can reserve", cli.ExitUsage},
+		{"place --xml new.xml" + ca, "--xml is for libvirt", cli.ExitUsage},
 		{"capacity --on pve1", "takes no --on", cli.ExitUsage},
 	} {
 		var printed strings.Builder

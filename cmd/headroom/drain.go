@@ -129,6 +129,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	if d.Warning != "" {
 		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
 	}
+	writeTerraformAdvice(c.errOut, d.Terraform)
 	if err == nil && !c.wait {
 		addObstacles(cmd.Context(), c.useClient(), &d)
 	}

@@ -68,12 +68,12 @@ func addObstacles(ctx context.Context, client *api.Client, state *api.Drain) {
 		return
 	}
 
-	warning := state.Warning // only the reply to the request has it
+	warning, notice := state.Warning, state.Terraform // only the reply to the request has them
 	checked := rebootcheck.Ask(ctx, client)
 	if checked.Known {
 		*state = checked
 	}
-	state.Shutdown, state.Warning = checked.Shutdown, warning
+	state.Shutdown, state.Warning, state.Terraform = checked.Shutdown, warning, notice
 	if checked.Shutdown == nil && !checked.Known { // an older agent could not confirm that the host is empty
 		state.Known = false
 	}

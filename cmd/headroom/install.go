@@ -12,6 +12,7 @@ import (
 
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/install"
+	"headroom/internal/terraform"
 )
 
 const maxInstallHosts = 256
@@ -223,6 +224,9 @@ func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, pla
 		return fmt.Errorf("the installation is incomplete; fix the cause, and repeat the command:\n%w", err)
 	}
 	cli.WriteRow(out, "Done: all named hosts are in cluster "+cluster.Name+".")
+	if plan.HasStep(install.StepJoin) {
+		cli.WriteRow(out, terraform.Hint)
+	}
 	if plan.HasStep(install.StepNotify) {
 		cli.WriteRow(out, "Check the notification target with `headroom health --test-notification`.")
 	}

@@ -52,6 +52,7 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 		writeNotes(w, lines)
 	}
 	writeUnreachable(w, p.Silent)
+	writeTerraformAdvice(w, p.Terraform)
 }
 
 // writeDrainMigrations returns how many VMs would leave; 0 if that is unknown.

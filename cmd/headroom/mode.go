@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"text/tabwriter"
 
@@ -12,6 +13,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/terraform"
 )
 
 // modeCmd shows and sets the mode of the hosts.
@@ -73,6 +75,7 @@ func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
 	if c.remoteAccess == nil {
 		cli.WriteRow(w, "To set the mode of all hosts, use an operator certificate.")
 	}
+	writeTerraformAdvice(w, m.Terraform)
 }
 
 func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
@@ -85,9 +88,23 @@ func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
 		}
 	}
 
+	var notices []*api.TerraformNotice
 	for _, r := range results {
-		if m := r.Result; m != nil && m.Lowered != nil {
+		m := r.Result
+		if m == nil {
+			continue
+		}
+
+		notices = append(notices, m.Terraform)
+		if m.Lowered != nil {
 			cli.WriteRow(w, "The mode of "+r.Host+" is "+display.DescribeMode(m.Mode, m.Lowered)+".")
 		}
+	}
+	writeTerraformAdvice(w, notices...)
+}
+
+func writeTerraformAdvice(w io.Writer, notices ...*api.TerraformNotice) {
+	if advice := terraform.Advise(notices...); advice != "" {
+		cli.WriteRow(w, advice)
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/agentless"
+	"headroom/planner"
 )
 
 // placeCmd says where new VMs should start.
@@ -28,7 +30,9 @@ type placeCmd struct {
 	size, xml      string
 	rules          []*ruleFlag
 	reserve, quiet bool
+	printsMap      bool
 	lasts          time.Duration
+	source         agentlessFlags
 }
 
 // ruleFlag is a flag that gives rules of one kind and level.
@@ -56,8 +60,9 @@ or use ` + "`headroom rules add`" + ` once it runs. The exit code is 5 if a VM c
 
 func (c *placeCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "place [NAME]", Short: "Recommend a host for a new VM, and optionally reserve capacity there", Long: placeLong,
+		Use: "place [NAME]", Short: "Recommend a host for a new VM, and optionally reserve capacity there", Long: placeLong + agentlessHelp,
 		Example: "  headroom place --vcpus 4 --memory 8G\n  headroom place web --like web1 --count 3 --anti-affinity group:web\n" +
+			"  headroom place web --count 3 --vcpus 4 --memory 8G --map\n" +
 			"  host=$(headroom place --xml db3.xml --reserve --all-hosts -q) &&\n    virsh -c \"qemu+ssh://$host/system\" create db3.xml",
 		RunE: c.run,
 	}
@@ -76,6 +81,8 @@ func (c *placeCmd) newCommand() *cobra.Command {
 	cli.AddDuration(f, &c.lasts, "for", 15*time.Minute, "how long the slot is held, an hour at most")
 	f.BoolVar(&c.request.AllHosts, "all-hosts", false, "fail unless all hosts answer: an unreachable one may have the VM already")
 	f.BoolVarP(&c.quiet, "quiet", "q", false, "print only the host, one line for each VM")
+	f.BoolVar(&c.printsMap, "map", false, "print only a JSON object with the host of each VM, for Terraform's external data source")
+	c.source.addFlags(cmd)
 	c.rules = []*ruleFlag{
 		{name: "affinity", kind: "affinity", level: "must", usage: "start with these `VMs`"},
 		{name: "anti-affinity", kind: "anti-affinity", level: "must", usage: "keep apart from these `VMs`, or those of group:LABEL or zones:LABEL"},
@@ -99,14 +106,26 @@ func (c *placeCmd) run(cmd *cobra.Command, args []string) error {
 	if err := c.completeRequest(cmd); err != nil {
 		return err
 	}
-	p, err := c.useClient().Place(cmd.Context(), c.request)
+	p, err := c.findPlacements(cmd)
 	if err != nil {
 		return err
 	}
-	if c.quiet && !c.json {
+	if c.printsMap || c.quiet && !c.json {
 		return c.printHosts(&p)
 	}
 	return c.printResult(p, func(w *tabwriter.Writer) { writePlacements(w, &p) })
+}
+
+func (c *placeCmd) findPlacements(cmd *cobra.Command) (api.Placements, error) {
+	if !isAgentless(cmd) {
+		return c.useClient().Place(cmd.Context(), c.request)
+	}
+
+	result, err := c.source.assessCluster(cmd, agentless.Request{Place: &c.request})
+	if err != nil {
+		return api.Placements{}, err
+	}
+	return result.Placements, nil
 }
 
 func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
@@ -116,6 +135,14 @@ func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("%w: --count must be 1 or more", cli.ErrUsage)
 	case cmd.Flags().Changed("for") && (!c.reserve || c.lasts == 0):
 		return fmt.Errorf("%w: --for needs --reserve, and a positive duration", cli.ErrUsage)
+	case c.printsMap && c.quiet:
+		return fmt.Errorf("%w: choose --map or --quiet", cli.ErrUsage)
+	case c.printsMap && r.Name == "":
+		return fmt.Errorf("%w: --map needs the VM's name as an argument", cli.ErrUsage)
+	case isAgentless(cmd) && c.reserve:
+		return errAgentlessReserve
+	case isAgentless(cmd) && c.xml != "":
+		return errAgentlessXML
 	case c.reserve:
 		r.ReserveS = c.lasts.Seconds()
 	}
@@ -132,7 +159,7 @@ func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
 	if c.size == "" {
 		return nil
 	}
-	slots, err := c.useClient().Slots(cmd.Context())
+	slots, err := c.listSizes(cmd)
 	if err != nil {
 		return err
 	}
@@ -144,6 +171,19 @@ func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
 		}
 	}
 	return fmt.Errorf("%w: there is no size %.40q%s", cli.ErrUsage, c.size, names.Advise(c.size, known))
+}
+
+// listSizes returns the default size classes if there is no agent to ask.
+func (c *placeCmd) listSizes(cmd *cobra.Command) ([]api.Slot, error) {
+	if !isAgentless(cmd) {
+		return c.useClient().Slots(cmd.Context())
+	}
+
+	var sizes []api.Slot
+	for _, class := range planner.DefaultSlotClasses() {
+		sizes = append(sizes, api.Slot{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory)})
+	}
+	return sizes, nil
 }
 
 // maxDomainXML leaves room for its escapes in a request.
@@ -174,7 +214,9 @@ var plainHost = regexp.MustCompile(`^\w[\w.-]*$`)
 func (c *placeCmd) printHosts(p *api.Placements) error {
 	writeUnreachable(c.errOut, p.Silent)
 	writeNotes(c.errOut, p.Notes)
+
 	var lines string
+	hostsByVM := map[string]string{}
 	for _, vm := range p.VMs {
 		if !plainHost.MatchString(vm.Best.Host) {
 			return fmt.Errorf("the best host has the name %q, which is not safe in a script: change its mesh.name, or use --not-host", vm.Best.Host)
@@ -183,6 +225,11 @@ func (c *placeCmd) printHosts(p *api.Placements) error {
 			cli.WriteRow(c.errOut, vm.Best.Host+" will be short of "+vm.Best.Lacks+".")
 		}
 		lines += vm.Best.Host + "\n"
+		hostsByVM[vm.Name] = vm.Best.Host
+	}
+
+	if c.printsMap {
+		return cli.WriteJSON(c.out, hostsByVM)
 	}
 	_, err := io.WriteString(c.out, lines)
 	return err

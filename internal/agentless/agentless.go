@@ -28,6 +28,8 @@ type Request struct {
 	Scenario api.Scenario
 	// ReportPeriod is how far the report looks back; 0: there is no report.
 	ReportPeriod time.Duration
+	// Place asks only where new VMs should start; nil: the capacity is checked. It must reserve nothing.
+	Place *api.PlaceRequest
 	// NoteProgress is called concurrently with the present activity.
 	NoteProgress func(activity string)
 }
@@ -37,6 +39,8 @@ type Result struct {
 	Capacity api.Capacity
 	Report   api.ClusterReport
 	Findings Findings
+	// Placements is the whole answer to Request.Place.
+	Placements api.Placements
 }
 
 // Findings are particular to an assessment.

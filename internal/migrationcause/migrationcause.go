@@ -1,4 +1,5 @@
 // Package migrationcause says why a guest migrated, in the same words for the system log and for all front ends.
+// Its entry point is Describe. Agents and clients share it, so of this module it may import only package api.
 package migrationcause
 
 import "headroom/agent/api"

@@ -104,6 +104,18 @@ func TestOnlyTheVMsOfThisMemberAreListed(t *testing.T) {
 	}
 }
 
+func TestTerraformIsFoundInTheDescription(t *testing.T) {
+	for description, want := range map[string]bool{"Managed by Terraform": true, "the shop": false} {
+		web := newWeb()
+		web.Description = description
+
+		m, _ := newFake(t, web)
+		if got := readFirst(t, m).NamesTerraform; got != want {
+			t.Errorf("%q: %t", description, got)
+		}
+	}
+}
+
 func TestVMsOfOneUUIDAreToldApart(t *testing.T) {
 	stopped, twin := newWeb(), newWeb()
 	stopped.Name, stopped.Status, twin.Name = "old", "Stopped", "twin"

@@ -21,6 +21,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/internal/blocker"
+	"headroom/internal/terraform"
 )
 
 const (
@@ -196,6 +197,8 @@ var deviceKey = regexp.MustCompile(`^((hostpci|usb|virtiofs)\d+|ivshmem|amd-sev|
 
 // addToDomain adds the details to a VM.
 func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) {
+	dom.NamesTerraform = terraform.IsNamedIn(string(g.Tags), string(d.config["description"]))
+
 	const check = "Proxmox VE's check of it"
 	switch {
 	case d.problem != "":

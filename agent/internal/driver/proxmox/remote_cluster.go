@@ -79,7 +79,9 @@ func ReadRemote(ctx context.Context, request agentless.Request) (*recording.Clus
 	}
 	out.DetailedSince, out.Unknowns = r.findDetailedSince(), r.listUnknowns(ctx)
 	out.FullStorages = r.listFullStorages(ctx)
-	r.addYear(ctx, out)
+	if request.Place == nil { // only the runway needs the year
+		r.addYear(ctx, out)
+	}
 	if request.ReportPeriod > 0 { // last, because checkGrowth can use rough figures
 		out.Unknowns = append(out.Unknowns, r.discardRoughMemory(ctx)...)
 	}

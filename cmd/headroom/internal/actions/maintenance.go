@@ -10,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/terraform"
 )
 
 // Flag is an option of a drain, a return or a migration. Its name is that of the command line.
@@ -74,6 +75,7 @@ func drainHost(ctx context.Context, c *api.Client, a Arguments) (string, error) 
 	if d.EmptyBy != nil {
 		text = a.Host + " is scheduled to be empty by " + display.Minute(*d.EmptyBy) + "."
 	}
+	text = strings.TrimSpace(text + " " + terraform.Advise(d.Terraform))
 	return strings.TrimSpace(text + " " + d.Warning), err
 }
 

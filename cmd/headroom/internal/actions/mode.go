@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/internal/terraform"
 )
 
 var setModeAction = Action{
@@ -28,10 +30,13 @@ func setModeOfAllHosts(ctx context.Context, c *api.Client, a Arguments) (string,
 	}
 	setMode := func(ctx context.Context, host *api.Client) (api.Mode, error) { return host.SetMode(ctx, a.What) }
 	var missed []error
+	var notices []*api.TerraformNotice
 	for _, r := range allhosts.AskDirectly(ctx, c, allhosts.FromMembers(members), setMode) {
 		if r.Err != nil {
 			missed = append(missed, fmt.Errorf("the mode of %s is not set: %w", r.Name, r.Err))
+			continue
 		}
+		notices = append(notices, r.Value.Terraform)
 	}
-	return "All hosts are in mode " + a.What + ".", errors.Join(missed...)
+	return strings.TrimSpace("All hosts are in mode " + a.What + ". " + terraform.Advise(notices...)), errors.Join(missed...)
 }

@@ -1,0 +1,29 @@
+package agent
+
+import (
+	"context"
+
+	"headroom/agent/api"
+	"headroom/internal/agentless"
+)
+
+// placeVMs asks the placer of installed agents, and adds what the assessment could not see.
+func (s *assessment) placeVMs(ctx context.Context, request api.PlaceRequest) (api.Placements, error) {
+	out, err := s.agents[0].placer.Place(ctx, request)
+	if err != nil {
+		return out, err
+	}
+
+	for i := range out.Silent {
+		out.Silent[i].Reason = api.MissingUnreachable
+	}
+
+	for _, unknown := range s.recorded.Unknowns {
+		isAboutLoad := unknown.Subject == agentless.SubjectGuests || unknown.Subject == agentless.SubjectHistory
+		if isAboutLoad && unknown.AffectsFailover {
+			out.Notes = append(out.Notes, unknown.Text)
+		}
+	}
+	out.Notes = append(out.Notes, "No agent took part. This rests on the statistics of "+s.recorded.Platform+", and reserves no capacity.")
+	return out, nil
+}
