@@ -245,7 +245,7 @@ func (s *assessment) doubtEstimatedPeaks(c *api.Capacity) []agentless.Unknown {
 	if !isEstimated || !restsOnUse {
 		return nil
 	}
-	text := "This version does not report what each VM occupies, so their need for memory is estimated from the peaks of their hosts. Agents measure it."
+	text := "The last week's statistics lack what each VM occupies, so their need for memory is estimated from the peaks of their hosts. Agents measure it."
 	return []agentless.Unknown{{Subject: agentless.SubjectSizes, Text: text, AffectsFailover: true}}
 }
 

@@ -19,6 +19,8 @@ type hardware struct {
 	isUnreachable bool
 	// joinedAt is when its own RRD files begin, and its rows in those of the others.
 	joinedAt time.Time
+	// upgradedAt is until when it ran version 8. Only the statistics show that.
+	upgradedAt time.Time
 }
 
 // listPermissions follows get_effective_permissions (pve-access-control, PVE/RPCEnvironment.pm).

@@ -26,28 +26,62 @@ const daySeconds = 24 * 3600
 // encodedReply is a whole body. A month of rows would take far longer as objects.
 type encodedReply []byte
 
+// rrdPeriod is that of a row, in Unix time. A row that is not complete has only its time.
+type rrdPeriod struct {
+	from, to   int64
+	isComplete bool
+}
+
+// listPeriods returns those of a timeframe in the files of a node. If the node was upgraded within it, the whole timeframe of
+// version 8 comes first. Its last row was never completed, and ends after the first ones of version 9.
+func (c *Cluster) listPeriods(timeframe, node string) (periods []rrdPeriod) {
+	frame := rrdFrames[c.version][timeframe]
+	if c.hasCoarseMonth && timeframe == "month" {
+		frame = rrdFrame{6 * 3600, 121}
+	}
+	if frame.step == 0 {
+		return nil
+	}
+	if c.rrdAge > 0 {
+		frame.rows = min(frame.rows, int64(c.rrdAge.Seconds())/frame.step)
+	}
+
+	now, upgraded := time.Now().Unix(), c.hardware[node].upgradedAt.Unix()
+	start := (now/frame.step - frame.rows) * frame.step
+	if c.version >= 9 && start < upgraded {
+		old := rrdFrames[8][timeframe]
+		for from := (now/old.step - old.rows) * old.step; from <= upgraded; from += old.step {
+			periods = append(periods, rrdPeriod{from, from + old.step, from+old.step <= upgraded})
+		}
+		start = upgraded / frame.step * frame.step
+	}
+	for from := start; from+frame.step <= now; from += frame.step {
+		periods = append(periods, rrdPeriod{from, from + frame.step, true})
+	}
+	return periods
+}
+
+// hasNewColumns reports whether the row of a node, or of a guest on it, has the figures that version 9 has added. That takes
+// both the sender and the node whose files are read (update_rrd_data in pve-cluster, src/pmxcfs/status.c).
+func (c *Cluster) hasNewColumns(r *request, sender string, at int64) bool {
+	return c.version >= 9 && at > c.hardware[r.local].upgradedAt.Unix() && at > c.hardware[sender].upgradedAt.Unix()
+}
+
 // encodeRows calls addFields for the period of each row, in Unix time. Each field begins with a comma.
 // The rows are from the files of one node: only the requests for a storage are forwarded.
 func (c *Cluster) encodeRows(r *request, node string, addFields func(text []byte, from, to int64) []byte) encodedReply {
-	frame := rrdFrames[c.version][r.FormValue("timeframe")]
-	if c.hasCoarseMonth && r.FormValue("timeframe") == "month" {
-		frame = rrdFrame{6 * 3600, 121}
-	}
-	if c.rrdAge > 0 && frame.step > 0 {
-		frame.rows = min(frame.rows, int64(c.rrdAge.Seconds())/frame.step)
-	}
-	text, now := append(make([]byte, 0, 400*frame.rows), `{"data":[`...), time.Now().Unix()
-	for i := frame.rows; i > 0; i-- {
-		end := (now/frame.step - i + 1) * frame.step
-		text = fmt.Appendf(text, `{"time":%d`, end)
-		missing := min(end, c.rrdGap.to.Unix()) - max(end-frame.step, c.rrdGap.from.Unix())
-		if end-frame.step >= c.hardware[node].joinedAt.Unix() && missing <= frame.step/2 {
-			text = addFields(text, end-frame.step, end)
-		}
-		text = append(text, '}')
-		if i > 1 {
+	periods := c.listPeriods(r.FormValue("timeframe"), node)
+	text := append(make([]byte, 0, 400*len(periods)), `{"data":[`...)
+	for i, p := range periods {
+		if i > 0 {
 			text = append(text, ',')
 		}
+		text = fmt.Appendf(text, `{"time":%d`, p.to)
+		missing := min(p.to, c.rrdGap.to.Unix()) - max(p.from, c.rrdGap.from.Unix())
+		if p.isComplete && p.from >= c.hardware[node].joinedAt.Unix() && missing <= (p.to-p.from)/2 {
+			text = addFields(text, p.from, p.to)
+		}
+		text = append(text, '}')
 	}
 	return append(text, "]}"...)
 }
@@ -82,12 +116,10 @@ func (c *Cluster) getRRD(r *request) (any, error) {
 	g, wantsPeaks := r.guest, r.FormValue("cf") == "MAX"
 	constant := fmt.Sprintf(`,"maxcpu":%d,"maxmem":%d,"netin":1000.5,"netout":20,"diskread":0,"diskwrite":4096,"disk":0,"maxdisk":34359738368`,
 		g.cores, g.memoryMiB<<20)
-	if c.version >= 9 {
-		constant += `,"pressurecpusome":0.0128333333333333,"pressurecpufull":0,"pressureiosome":0.00416666666666667,"pressureiofull":0,` +
-			`"pressurememorysome":0,"pressurememoryfull":0`
-	}
-	if c.version >= 9 && !g.isContainer {
-		constant += fmt.Sprint(`,"memhost":`, (g.usedMiB-g.mergedMiB)<<20)
+	newColumns := `,"pressurecpusome":0.0128333333333333,"pressurecpufull":0,"pressureiosome":0.00416666666666667,"pressureiofull":0,` +
+		`"pressurememorysome":0,"pressurememoryfull":0`
+	if !g.isContainer {
+		newColumns += fmt.Sprint(`,"memhost":`, (g.usedMiB-g.mergedMiB)<<20)
 	}
 	return c.encodeRows(r, r.local, func(text []byte, from, to int64) []byte {
 		if g.meanCPU == 0 || to < g.createdAt.Unix() && !g.reusesID {
@@ -97,7 +129,14 @@ func (c *Cluster) getRRD(r *request) (any, error) {
 		if wantsPeaks {
 			cpu = max(cpu, g.peakCPU)
 		}
-		return append(fmt.Appendf(text, `,"cpu":%g,"mem":%d`, cpu, g.findReportedMiB(to)<<20), constant...)
+
+		used := g.findReportedMiB(to) << 20
+		if c.hasNewColumns(r, g.findNodeAt(to), to) {
+			text = append(text, newColumns...)
+		} else if g.config["balloon"] == 0 {
+			used = used * 9 / 10 // as in addMemoryUse
+		}
+		return append(fmt.Appendf(text, `,"cpu":%g,"mem":%d`, cpu, used), constant...)
 	}), nil
 }
 
@@ -116,7 +155,7 @@ func (c *Cluster) getNodeRRD(r *request) (any, error) {
 				usedMiB += g.usedMiB - g.mergedMiB
 			}
 		}
-		if c.version >= 9 {
+		if c.hasNewColumns(r, node, to) {
 			text = fmt.Appendf(text, `,"arcsize":%d`, h.zfsCacheMiB<<20)
 		}
 		return fmt.Appendf(text, `,"memused":%d,"maxcpu":%d,"cpu":%g`, usedMiB<<20, h.threads, min(1, c.findPastShare(to)*cores/float64(h.threads)))

@@ -40,14 +40,20 @@ func (s Series[Unit]) Set(from, to time.Time, value Unit) {
 // At returns the value at a time.
 func (s Series[Unit]) At(at time.Time) Unit { return Unit(s.atStep(stepOf(at))) }
 
-// Average returns the mean of a period before a time. Unknown steps count as 0.
-func (s Series[Unit]) Average(until time.Time, period time.Duration) (mean float64) {
+// Average returns the mean of a period before a time, without the steps in which nothing was recorded.
+// Other unknown steps count as 0, because the guest or host did not run.
+func (s Series[Unit]) Average(recorded Series[Unit], until time.Time, period time.Duration) float64 {
+	var sum, steps float64
 	for n := stepOf(until.Add(-period)); n < stepOf(until); n++ {
-		if value := s.atStep(n); value > 0 {
-			mean += value / float64(period/step)
+		if math.IsNaN(recorded.atStep(n)) {
+			continue
+		}
+		steps++
+		if s.atStep(n) > 0 {
+			sum += s.atStep(n)
 		}
 	}
-	return mean
+	return sum / max(1, steps)
 }
 
 // FindPeak returns the highest value of a period before a time; 0: none is known.

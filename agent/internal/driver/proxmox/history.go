@@ -54,12 +54,16 @@ func (m *Manager) importStatistics(ctx context.Context, a driver.Agent, node str
 		return err
 	}
 
+	hasDriver := m.readings.Last().byPID[g.PID].Balloon.Free != nil
+	if !hasDriver && !g.isContainer {
+		s.dropRoughMemory()
+	}
+
 	points := s.listPoints(&own, g)
 	isMerging := status.Memory.MergedMiB > 0 && !g.isContainer
 	if isMerging {
 		delete(points, history.RSS)
 	}
-	hasDriver := m.readings.Last().byPID[g.PID].Balloon.Free != nil
 	if g.isContainer || !hasDriver && !g.boundsMemoryUse(isMerging) {
 		delete(points, history.Memory)
 	}

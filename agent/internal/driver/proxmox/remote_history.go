@@ -36,6 +36,13 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 		n.interrupted = append(n.interrupted, g.id)
 	}
 
+	if !g.isContainer && s.hasRoughMemory(time.Time{}) {
+		n.roughInMonth = append(n.roughInMonth, g.id)
+	}
+	if !g.isContainer && s.hasRoughMemory(now.Add(-memoryWeek)) {
+		n.roughInWeek = append(n.roughInWeek, g.id)
+	}
+
 	peak := findPeak(s.peaks)
 	n.manager.noteHistory(g.id, peak)
 	findAllocated := func(r row) float64 {
@@ -55,7 +62,9 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string) {
 	isMerging := slices.ContainsFunc(n.reader.nodes, func(other *remoteNode) bool { return other.status.KSM.Shared > 0 }) // a VM may have run there
 	list, _ := n.manager.list.Last()
-	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return g.boundsMemoryUse(isMerging) })
+	vms := slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool {
+		return g.boundsMemoryUse(isMerging) && !slices.Contains(n.roughInMonth, g.id)
+	})
 	if len(vms) == 0 {
 		return nil
 	}

@@ -20,10 +20,10 @@ func (s guestStatistics) findResidentPeak(now time.Time, g *guest) float64 {
 	return max(peak, float64(g.findResidentBytes())/units.MiB)
 }
 
-// listVMs returns those of version 9, which has "memhost", or the others.
-func (n *remoteNode) listVMs(hasHostMemory bool) []guest {
+// listVMs returns the recorded VMs that match.
+func (n *remoteNode) listVMs(matches func(guest) bool) []guest {
 	list, _ := n.manager.list.Last()
-	return slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return (g.HostMemory > 0) != hasHostMemory || n.Guests[g.id] == nil })
+	return slices.DeleteFunc(slices.Clone(list.running), func(g guest) bool { return !matches(g) || n.Guests[g.id] == nil })
 }
 
 // shareOut gives each VM the same share of what it seems not to occupy, and returns how much they have taken.
@@ -44,7 +44,7 @@ func (n *remoteNode) shareOut(mib float64, vms []guest, give func(vm *recording.
 // restoreMergedMemory adds the savings of KSM to the VMs of version 9, whose figures lack them. It is unknown whose
 // pages are merged.
 func (n *remoteNode) restoreMergedMemory() {
-	vms, memory := n.listVMs(true), &n.Present.Memory
+	vms, memory := n.listVMs(func(g guest) bool { return g.HostMemory > 0 }), &n.Present.Memory
 	if len(vms) == 0 {
 		return
 	}
@@ -55,12 +55,13 @@ func (n *remoteNode) restoreMergedMemory() {
 	})
 }
 
-// estimateResidentPeaks gives the VMs of version 8, whose figures are too low, the rest of their node's peak.
+// estimateResidentPeaks gives the rest of their node's peak to the VMs with figures of version 8, which are too low.
 func (n *remoteNode) estimateResidentPeaks() {
-	vms := n.listVMs(false)
+	vms := n.listVMs(func(g guest) bool { return g.HostMemory == 0 || slices.Contains(n.roughInWeek, g.id) })
 	n.HasEstimatedPeaks = len(vms) > 0
 
-	fallen := max(0, n.past.usedMiB.FindPeak(n.reader.began, memoryWeek)-float64(n.status.Memory.Used)/units.MiB)
+	usedMiB := float64(n.status.Memory.Used)/units.MiB - n.Present.Memory.ZFSCacheMiB
+	fallen := max(0, n.past.usedMiB.FindPeak(n.reader.began, memoryWeek)-usedMiB)
 	n.shareOut(n.UnclearMiB+fallen, vms, func(vm *recording.Guest, mib float64) {
 		vm.Memory.PeakMiB = max(vm.Memory.PeakMiB, vm.ResidentMiB+mib)
 	})

@@ -45,7 +45,9 @@ type remoteNode struct {
 	unrecorded []string
 	// interrupted has those whose statistics lack more than a day of the last week.
 	interrupted []string
-	past        nodeStatistics
+	// roughInMonth and roughInWeek have the VMs whose memory version 8 has recorded in that time.
+	roughInMonth, roughInWeek []string
+	past                      nodeStatistics
 }
 
 // nodeStatus has its memory in bytes.

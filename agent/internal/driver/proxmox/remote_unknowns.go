@@ -115,13 +115,19 @@ func (r *clusterReader) discardRoughMemory(ctx context.Context) []agentless.Unkn
 // checkGrowth notices guests that have replaced others, which look like growth because the others' history is not read.
 func (r *clusterReader) checkGrowth() []agentless.Unknown {
 	const week, leastShare = 7 * units.Day, 0.02
+	var recorded recording.Series[float64] // all statistics are from the files of one node, and share its gaps
+	for _, n := range r.nodes {
+		if n.Name == r.cluster.node {
+			recorded = n.past.usedMiB
+		}
+	}
 	findGrowth := func(s recording.Series[float64]) float64 {
-		return s.Average(r.began, week) - s.Average(r.began.Add(-3*week), week)
+		return s.Average(recorded, r.began, week) - s.Average(recorded, r.began.Add(-3*week), week)
 	}
 	var ofNodes, ofGuests, used float64
 	for _, n := range r.nodes {
 		ofNodes += findGrowth(n.past.usedMiB)
-		used += n.past.usedMiB.Average(r.began, week)
+		used += n.past.usedMiB.Average(recorded, r.began, week)
 		for _, g := range n.Guests {
 			ofGuests += findGrowth(g.UsedMiB)
 		}

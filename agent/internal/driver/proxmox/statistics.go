@@ -1,7 +1,6 @@
 package proxmox
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"net/url"
@@ -36,8 +35,9 @@ func (r row) findBusy() recording.Threads {
 }
 func (r row) findUsedMiB() float64 { return r.Used.orNaN() / units.MiB }
 
+// findNodeMiB needs a row from assumeZFSCache.
 func (r row) findNodeMiB() float64 {
-	return (r.NodeMemory.orNaN() - cmp.Or(r.ZFSCache, new(number)).orNaN()) / units.MiB
+	return max(0, r.NodeMemory.orNaN()-r.ZFSCache.orNaN()) / units.MiB
 }
 
 // newSeries returns one figure of some lists of rows, of which each replaces the earlier ones. Rows only exist for
@@ -73,13 +73,16 @@ func needsFinerRows(rows []row) bool {
 	return len(rows) < 2 || findFirstStep(rows[len(rows)-2:]) > maxRowStep
 }
 
+// isDetailed reports whether all rows show the course of a day. The first ones do not in the month after an upgrade from version 8.
+func isDetailed(rows []row) bool { return len(rows) >= 2 && findLongestStep(rows) <= maxRowStep }
+
 // meanRows are those of a node or a guest. week and day are only read if the longer timeframe is too coarse.
 type meanRows struct{ month, week, day []row }
 
 // fetchMeans leaves out the figures before a time.
 func (m *Manager) fetchMeans(ctx context.Context, path string, since number) (means meanRows, err error) {
 	means.month, err = m.fetchRows(ctx, path, monthOfMeans, since)
-	if err != nil || !needsFinerRows(means.month) {
+	if err != nil || isDetailed(means.month) {
 		return means, err
 	}
 
@@ -104,11 +107,19 @@ func (m *Manager) fetchRows(ctx context.Context, path, query string, since numbe
 }
 
 func (r meanRows) listBusy(now time.Time) recording.Tiers[recording.Threads] {
-	month := newSeries(now, row.findBusy, r.month)
-	if !needsFinerRows(r.month) {
-		return recording.Tiers[recording.Threads]{Month: month, Week: month}
+	var month, week recording.Series[recording.Threads]
+	switch {
+	case isDetailed(r.month):
+		month = newSeries(now, row.findBusy, r.month)
+		week = month
+	case needsFinerRows(r.month):
+		month = newSeries(now, row.findBusy, r.month)
+		week = newSeries(now, row.findBusy, r.week, r.day)
+	default: // the node was upgraded in this month
+		month = newSeries(now, row.findBusy, mergeRows(r.month, findLongestStep(r.month)))
+		week = newSeries(now, row.findBusy, r.month, r.week)
 	}
-	return recording.Tiers[recording.Threads]{Month: month, Week: newSeries(now, row.findBusy, r.week, r.day)}
+	return recording.Tiers[recording.Threads]{Month: month, Week: week}
 }
 
 // nodeStatistics are the past of one node, whichever guests it had.
@@ -123,7 +134,7 @@ func formatNodePath(name string) string { return "/nodes/" + url.PathEscape(name
 func (m *Manager) fetchNodeStatistics(ctx context.Context, name string, hardware *host.CPU, now time.Time) (nodeStatistics, error) {
 	means, err := m.fetchMeans(ctx, formatNodePath(name), 0)
 	cpu := recording.NewCPU(hardware, means.listBusy(now))
-	return nodeStatistics{at: now, cpu: cpu, usedMiB: newSeries(now, row.findNodeMiB, means.month)}, err
+	return nodeStatistics{at: now, cpu: cpu, usedMiB: newSeries(now, row.findNodeMiB, assumeZFSCache(means.month))}, err
 }
 
 // guestStatistics are the rows of a guest since its creation.

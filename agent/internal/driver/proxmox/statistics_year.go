@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"headroom/agent/internal/driver"
@@ -20,11 +21,21 @@ func (m *Manager) fetchYear(ctx context.Context, now time.Time) (levels.Year, er
 		return levels.Year{}, err
 	}
 
-	var nodes []levels.Series
+	var years [][]row
+	hasVersion8 := false
 	for name := range c.online {
 		rows, err := m.fetchStatistics(ctx, formatNodePath(name), "cf=AVERAGE&timeframe=year")
 		if err != nil {
 			return levels.Year{}, err
+		}
+		years = append(years, assumeZFSCache(rows))
+		hasVersion8 = hasVersion8 || slices.ContainsFunc(rows, row.lacksZFSCache)
+	}
+
+	var nodes []levels.Series
+	for _, rows := range years {
+		if hasVersion8 {
+			rows = mergeRows(rows, longestYearRow)
 		}
 		nodes = append(nodes, spreadOverHours(rows, now))
 	}
