@@ -191,3 +191,23 @@ func TestSimulateReplaysRunningAgents(t *testing.T) {
 		t.Errorf("%.2f hours of the demand in %s", hours, out)
 	}
 }
+
+// Each guest needs 3 cores, and pve1 has 4 for two of them. The file lists all values before the sizes, as InfluxDB 2 does.
+func TestSimulateReadsProxmoxMetricServer(t *testing.T) {
+	text := ",result,table,_time,_value,_field,_measurement,host,nodename,object,vmid\n"
+	for _, field := range []string{"0.75,cpu", "4,cpus"} {
+		for _, guest := range []string{"db,pve1,qemu,100", "web,pve1,qemu,101", "dns,pve2,lxc,102"} {
+			for step := range int64(96) {
+				text += fmt.Sprintf(",,0,%s,%s,system,%s\n", series.TimeOf(5_990_400+step).Format(time.RFC3339), field, guest)
+			}
+		}
+	}
+
+	file := clitest.WriteInput(t, text)
+	for flags, want := range map[string]string{"": "the VMs wait 12", "--host-column vmid": "no contention"} {
+		out, _, err := runHeadroom(t, append([]string{"simulate", file, "--hosts", "3x4c,64G"}, strings.Fields(flags)...)...)
+		if err != nil || !strings.Contains(out, want) {
+			t.Errorf("%q: %v: %s", flags, err, out)
+		}
+	}
+}

@@ -127,6 +127,7 @@ type demandSource struct {
 
 func (s *demandSource) addFlags(f *pflag.FlagSet) {
 	addTableFlags(f, &s.table)
+	f.StringVar(&s.table.HostColumn, "host-column", "", "`name` or number of the column with each VM's host, or name of that label")
 	f.StringVar(&s.prometheus.URL, "prometheus", "", "`URL` of a Prometheus server")
 	f.StringVar(&s.prometheus.Query, "query", series.LibvirtQuery,
 		"`expression` that returns one series per VM, or a preset: libvirt, cadvisor, incus or proxmox")
@@ -149,7 +150,7 @@ func (s *demandSource) checkFlags(args []string, maxSince time.Duration) error {
 func (s *demandSource) read(ctx context.Context, args []string, now time.Time, use func(series.Value) error) ([]string, error) {
 	if len(args) == 0 {
 		p := s.prometheus
-		p.Label, p.Unit = s.table.VMColumn, s.table.Unit
+		p.Label, p.HostLabel, p.Unit = s.table.VMColumn, s.table.HostColumn, s.table.Unit
 		return p.Read(ctx, now, s.since, use)
 	}
 	return readTables(args, s.table, func(v series.Value) error {

@@ -70,7 +70,8 @@ type layout struct {
 	part            int // names one CPU of the VM, or all
 	values          []valueColumn
 	groups          *virtTop
-	own             *ownExport // nil: another program wrote the table
+	own             *ownExport    // nil: another program wrote the table
+	server          *metricServer // nil: the metrics are not from Proxmox VE's metric server
 }
 
 func newLayout(h *head, o *Options) (*layout, error) {
@@ -90,10 +91,19 @@ func newLayout(h *head, o *Options) (*layout, error) {
 	if l.groups = findVirtTop(h.header); l.groups != nil {
 		return l, nil
 	}
+	if err := l.findGivenHost(o); err != nil {
+		return nil, err
+	}
+	if l.server = l.findMetricServer(o); l.server != nil {
+		return l, l.useMetricServer(o)
+	}
 	if err := l.findVM(o); err != nil {
 		return nil, err
 	}
-	l.host, l.unitColumn = l.findText(hostNames), l.findText([]string{"unit", "units"})
+	if l.host == none {
+		l.host = l.findText(hostNames)
+	}
+	l.unitColumn = l.findText([]string{"unit", "units"})
 	for _, name := range metricNames {
 		if i := l.findText([]string{name}); i != none {
 			l.metrics = append(l.metrics, i)
@@ -120,10 +130,27 @@ func newLayout(h *head, o *Options) (*layout, error) {
 	return l, nil
 }
 
-// findNamed returns the column with the first of some names, unless it is that of times or VMs.
+// findGivenHost notes the column of --host-column, which then names no VMs.
+func (l *layout) findGivenHost(o *Options) (err error) {
+	if o.HostColumn == "" {
+		return nil
+	}
+
+	l.host, err = l.findGiven("--host-column", o.HostColumn)
+	if err != nil {
+		return noValuesError{err} // another table may have it
+	}
+	vm, _ := l.findGiven("--vm-column", o.VMColumn) // findVM reports the error
+	if l.host == l.time || l.host == vm && o.VMColumn != "" {
+		return fmt.Errorf("--host-column %.60q contains the timestamps or VM names: choose another column", o.HostColumn)
+	}
+	return nil
+}
+
+// findNamed returns the column with the first of some names, unless it is that of times, VMs or hosts.
 func (l *layout) findNamed(known []string) int {
 	for _, name := range known {
-		if i := slices.Index(l.keys, name); i >= 0 && i != l.time && i != l.vm {
+		if i := slices.Index(l.keys, name); i >= 0 && i != l.time && i != l.vm && i != l.host {
 			return i
 		}
 	}
@@ -284,6 +311,9 @@ func (l *layout) listIgnoredColumns() []int {
 	}
 	for _, c := range l.values {
 		isUsed[c.index] = true
+	}
+	if m := l.server; m != nil {
+		isUsed[m.objectColumn], isUsed[m.measurementColumn], isUsed[m.fieldColumn] = true, true, true
 	}
 	if l.own != nil {
 		isUsed[l.own.peakColumn] = true

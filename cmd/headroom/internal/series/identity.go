@@ -37,7 +37,7 @@ func (l *layout) findIdentityColumn(o *Options) int {
 	if slices.Contains(hostNames, l.keys[l.vm]) { // the "host" may be a hypervisor
 		columns = l.listColumns(func(i int) bool {
 			isAnotherHost := l.keys[i] == "instance" || hasAny(l.headerWords(i), "server", "computer")
-			return l.hasMachineHeader(i) && l.isText(i) && !isAnotherHost
+			return i != l.host && l.hasMachineHeader(i) && l.isText(i) && !isAnotherHost
 		})
 	}
 	ids := l.listColumns(func(i int) bool {

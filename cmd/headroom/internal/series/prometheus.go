@@ -56,6 +56,7 @@ type Prometheus struct {
 	URL       string // or only host and port
 	Query     string // or the name of one: libvirt, cadvisor, incus or proxmox
 	Label     string // that names the VM; "": one of the usual
+	HostLabel string // that names its host; "": one of the usual
 	TokenFile string // with a bearer token
 	CAFile    string // with the certificates to trust; "": those of the system
 	Unit      Unit
@@ -204,12 +205,18 @@ func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use fu
 			return fmt.Errorf("no label of %.200s is recognised as a VM name: choose one with --vm-column", s.Metric.String())
 		}
 		addNote(fmt.Sprintf("Read from Prometheus: VMs from label %q.", label))
+		if p.HostLabel != "" && labels[p.HostLabel] == "" {
+			return fmt.Errorf("--host-column %.60q: %.200s has no such label: keep it in the query", p.HostLabel, s.Metric.String())
+		}
 		if name == "" {
 			continue
 		}
 		vm := byName[name]
 		if vm == nil {
 			vm = &vmSeries{values: map[model.Time]float64{}, last: Value{Name: name, Unit: p.Unit, Host: hostOfLabels(labels, label)}}
+			if p.HostLabel != "" {
+				vm.last.Host = withoutPort(labels[p.HostLabel])
+			}
 			vm.last.IsScope = name != labels[label] && strings.Contains(labels[label], "machine-qemu")
 			byName[name] = vm
 		}

@@ -23,6 +23,7 @@ type reader struct {
 
 	series      map[string]*seenSeries
 	parts       cpuParts
+	guests      guestJoin
 	metricsSeen []quantity // some of those that the rows name
 	lastMetric  quantity
 	takenMetric string
@@ -68,6 +69,9 @@ type openQuestions struct{ dateOrder, decimal bool }
 
 func (r *reader) addRow(row row) error {
 	if r.isHeader(row.cells) {
+		return nil
+	}
+	if r.server != nil && len(row.cells) >= r.width && !r.server.isNeeded(row) { // its value may be text
 		return nil
 	}
 	if r.clock.order == "" {
@@ -124,6 +128,9 @@ func (r *reader) readRow(row row) error {
 	if err := cmp.Or(r.checkWidth(row), r.checkConstants(row)); err != nil {
 		return err
 	}
+	if r.server != nil && !r.server.isNeeded(row) {
+		return nil
+	}
 	metric, isWanted, err := r.judgeRow(row)
 	if !isWanted {
 		return err
@@ -152,6 +159,9 @@ func (r *reader) readRow(row row) error {
 				continue
 			}
 			return fmt.Errorf("the VM name is missing in %s", r.columnName(r.vm))
+		}
+		if r.server != nil {
+			return r.takeGuestValue(v, row)
 		}
 		if err := r.takeValue(v, row); err != nil {
 			return err
@@ -302,6 +312,9 @@ func (r *reader) emitValue(v Value, labels []string) error {
 	s.values = append(s.values[:min(len(s.values), keptValues-1)], seen)
 	if v.Name = s.name; r.unit.Kind == Plain {
 		r.unit = v.Unit
+	}
+	if r.server != nil && r.server.fieldColumn != none {
+		return r.guests.addValue(v)
 	}
 	return r.use(v)
 }

@@ -34,6 +34,7 @@ type Options struct {
 	Column     string         // name or number of the column with the values, or name of a metric
 	TimeColumn string         // name or number
 	VMColumn   string         // name or number
+	HostColumn string         // name or number
 	Zone       *time.Location // of times without one; nil: UTC
 	Date       time.Time      // of the first row, if rows have only a time of day
 	DateOrder  string         // DayFirst or MonthFirst
@@ -86,12 +87,15 @@ func Read(in io.Reader, o Options, use func(Value) error) (notes []string, err e
 	}
 	defer source.close()
 	r := &reader{options: &o, use: use, series: map[string]*seenSeries{}, numbers: numberStyle{decimal: o.Decimal},
-		parts: cpuParts{ofVM: map[string]*vmParts{}, hasTotal: map[string]bool{}}}
+		parts: cpuParts{ofVM: map[string]*vmParts{}, hasTotal: map[string]bool{}}, guests: newGuestJoin()}
 	first, leftOut, err := r.readTables(source)
 	if err != nil {
 		return nil, err
 	}
 	if err := r.parts.emitSums(func(v Value) error { return r.emitValue(v, nil) }); err != nil {
+		return nil, err
+	}
+	if err := r.guests.emit(use); err != nil {
 		return nil, err
 	}
 	if len(r.series) == 0 {
@@ -188,6 +192,8 @@ func (r *reader) errNoValues() error {
 		metrics = append(metrics, m.name)
 	}
 	switch {
+	case r.server != nil:
+		return r.server.errNoValues()
 	case r.wantedMetric != "":
 		return fmt.Errorf("there is no column or metric %.60q; the metrics are %s", r.wantedMetric, listSome(metrics))
 	case r.takenMetric == "" && len(metrics) == 1:
@@ -245,6 +251,9 @@ func (r *reader) describeIgnored() (notes []string) {
 
 // describeQuantity says what the values were taken for, where the columns do not show it.
 func (r *reader) describeQuantity() (notes []string) {
+	if r.server != nil {
+		notes = append(r.guests.describeSizes(), r.server.describe())
+	}
 	if r.takenMetric != "" {
 		notes = append(notes, fmt.Sprintf("The metric is %.80q.", r.takenMetric))
 	}

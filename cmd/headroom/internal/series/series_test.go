@@ -238,7 +238,8 @@ func TestAnyFormIsReadRightOrRefused(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	for _, text := range []string{"Time;a (%);b\n1/2/26 3:04 PM CET;0,9;1 MiB\n", "t: x\n<A> <X> 1\n", "_time,_field,vm,_value,unit\n<A>,a,b,1,%",
-		`{"data":[{"time":<X>,"cpu":0.4,"maxcpu":2,"maxmem":1}]}`, "Time,Physical CPUs,Domain ID,Domain name,%CPU\n<A>,1,1,a,2"} {
+		`{"data":[{"time":<X>,"cpu":0.4,"maxcpu":2,"maxmem":1}]}`, "Time,Physical CPUs,Domain ID,Domain name,%CPU\n<A>,1,1,a,2",
+		"_time,_value,_field,host,nodename,object\n<A>,0.4,cpu,a,b,qemu\n<A>,2,cpus,a,b,qemu", "name,tags,time,cpu\nsystem,\"host=a,nodename=b\",<X>,1"} {
 		f.Add(fill(text), "")
 	}
 	f.Fuzz(func(t *testing.T, text, column string) {

@@ -72,7 +72,7 @@ func openSource(in io.Reader) (rowSource, error) {
 	if isJSON(text) {
 		return openJSON(text), nil
 	}
-	return &table{lines: newLineReader(text), separator: ','}, nil
+	return &taggedSource{rowSource: &table{lines: newLineReader(text), separator: ','}}, nil
 }
 
 // table reads rows from lines of text.

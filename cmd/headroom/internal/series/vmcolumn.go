@@ -31,7 +31,7 @@ func (l *layout) findVM(o *Options) (err error) {
 		l.vm = 1
 		return nil
 	}
-	candidates := l.listColumns(func(i int) bool { return l.canIdentifyVMs(i, o) })
+	candidates := l.listColumns(func(i int) bool { return i != l.host && l.canIdentifyVMs(i, o) })
 	candidates = preferMatching(candidates, l.hasMachineHeader)
 	candidates = preferMatching(candidates, func(i int) bool { return l.hasMachineHeader(i) && hasAny(l.headerWords(i), "name") })
 	if len(candidates) > 1 && l.width > 3 {
@@ -64,7 +64,7 @@ func (l *layout) findKnownVMColumn() int {
 
 // hasNumericIDs reports whether the table consists of a timestamp, a numeric VM ID and a value.
 func (l *layout) hasNumericIDs(o *Options) bool {
-	if l.width != 3 || l.time != 0 || !l.mostCellsAre(1, isWhole) || o.isKnownVM(l.headerOf(1)) {
+	if l.width != 3 || l.time != 0 || l.host != none || !l.mostCellsAre(1, isWhole) || o.isKnownVM(l.headerOf(1)) {
 		return false
 	}
 	if l.containsKnownVM(1, o) {
