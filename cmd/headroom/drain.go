@@ -125,6 +125,10 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	if err := c.noteBaseline(cmd.Context()); err != nil {
 		return err
 	}
+	log := &drainLog{env: c.env, states: map[string]string{}}
+	if c.wait {
+		log.skipEndedMigrations(cmd.Context())
+	}
 	d, err := c.useClient().OrderDrain(cmd.Context(), r)
 	if d.Warning != "" {
 		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
@@ -137,7 +141,6 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		writeNotes(c.errOut, d.Quorum.Explain())
 	}
 	c.handover = handoverCheck{client: c.useClient(), request: c.request}
-	log := &drainLog{env: c.env, states: map[string]string{}}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context(), log, cmd.Flags().Changed("timeout"))
 	}

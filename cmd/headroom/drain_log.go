@@ -50,26 +50,46 @@ func (l *drainLog) writeOnce(line string) {
 	}
 }
 
+// skipEndedMigrations keeps a repeated command from printing the results of an earlier one, whose drain it continues.
+func (l *drainLog) skipEndedMigrations(ctx context.Context) {
+	list, _ := l.useClient().Migrations(ctx, api.Query{Limit: recentMigrations}) // the request for the drain reports the error
+	for _, m := range list {
+		if m.Ended != nil {
+			l.noteState(&m)
+		}
+	}
+}
+
 func (l *drainLog) writeMigrations(ctx context.Context, since *time.Time) {
 	if since == nil {
 		return
 	}
 	list, _ := l.useClient().Migrations(ctx, api.Query{Since: *since, Limit: recentMigrations}) // the next poll catches up
 	for _, m := range slices.Backward(list) {
-		state := "migrating"
-		switch {
-		case m.Role != "source" || m.To == "":
-			continue
-		case hasSucceeded(&m):
-			state = joinNotes("migrated", m.BackupLoss)
-		case m.Ended != nil:
-			state = migrationState(m) + ": " + m.Reason
-		}
-		if key := fmt.Sprint(m.VM, " ", m.Attempt); l.states[key] != state {
-			l.states[key] = state
+		state, isNew := l.noteState(&m)
+		if isNew {
 			cli.WriteRow(l.errOut, fmt.Sprintf("%s from %s to %s: %s", cmp.Or(m.VMName, m.VM), m.From, m.To, state))
 		}
 	}
+}
+
+// noteState returns the state of an outgoing migration, and whether that has changed.
+func (l *drainLog) noteState(m *api.Migration) (state string, isNew bool) {
+	switch {
+	case m.Role != "source" || m.To == "":
+		return "", false
+	case hasSucceeded(m):
+		state = joinNotes("migrated", m.BackupLoss)
+	case m.Ended != nil:
+		state = migrationState(*m) + ": " + m.Reason
+	default:
+		state = "migrating"
+	}
+
+	key := fmt.Sprint(m.VM, " ", m.Attempt)
+	isNew = l.states[key] != state
+	l.states[key] = state
+	return state, isNew
 }
 
 // countdownPattern matches a duration such as 4m30s or 12 s.
