@@ -83,6 +83,8 @@ type machines interface {
 type process struct {
 	pid  int
 	kill func()
+	// hasBitmap is true while QEMU tracks the writes to the replicated disk, for a migration.
+	hasBitmap bool
 	// Only a real QEMU has these.
 	cmd     *exec.Cmd
 	monitor string

@@ -151,6 +151,31 @@ func (c *Cluster) replicateForMigration(g *guest, to string) (err error) {
 	return err
 }
 
+// trackWrites follows handle_replication and cleanup_bitmaps (qemu-server, PVE/QemuMigrate.pm). A task only removes a bitmap
+// that it has added itself. Otherwise the bitmap lasts as long as the source's QEMU.
+func (c *Cluster) trackWrites(t *task, g *guest, to string) (removeBitmap func(), err error) {
+	var source *process
+	var hadBitmap bool
+	c.change(func() {
+		if g.process != nil && slices.Contains(g.replicas, to) {
+			source, hadBitmap = g.process, g.process.hasBitmap
+			source.hasBitmap = true
+		}
+	})
+	if source == nil {
+		return func() {}, nil
+	}
+
+	c.writeLog(t, "scsi0: start tracking writes using block-dirty-bitmap 'repl_scsi0'")
+	if hadBitmap {
+		return func() {}, fmt.Errorf("VM %d qmp command 'block-dirty-bitmap-add' failed - Bitmap already exists: repl_scsi0", g.vmid)
+	}
+	return func() {
+		c.writeLog(t, "scsi0: removing block-dirty-bitmap 'repl_scsi0'")
+		c.change(func() { source.hasBitmap = false })
+	}, nil
+}
+
 // reverseReplication follows switch_replication_job_target (pve-guest-common, PVE/ReplicationConfig.pm). After a forced
 // migration to a node without a replica, all jobs fail (prepare in qemu-server, PVE/QemuMigrate.pm).
 func (g *guest) reverseReplication(to string) {

@@ -117,7 +117,7 @@ func (c *Cluster) copyVolumes(t *task, g *guest, to string, withDisks bool) (arr
 		if disk["is_cloudinit"] != 1 && g.replicas == nil {
 			storage, _, _ := strings.Cut(id, ":")
 			copied["volid"] = fmt.Sprintf("%s:vm-%d-disk-%d", storage, g.vmid, len(g.localDisks)+i)
-		} else if isTaken {
+		} else if isTaken && disk["is_cloudinit"] == 1 { // a replica is reused
 			c.writeLog(t, "file '%s' already exists", id)
 			return nil, fmt.Errorf("storage migration for '%s' failed", id)
 		}

@@ -110,11 +110,20 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	if g.isContainer {
 		return c.migrateContainer(g, to)
 	}
-	if err := c.replicateForMigration(g, to); err != nil {
-		c.change(func() { delete(g.config, "lock") })
-		return err
+
+	removeBitmap, err := c.trackWrites(t, g, to)
+	if err == nil {
+		err = c.replicateForMigration(g, to)
 	}
-	return c.migrateVM(t, g, to, withDisks)
+	if err == nil {
+		err = c.migrateVM(t, g, to, withDisks)
+	} else {
+		c.change(func() { delete(g.config, "lock") })
+	}
+	if err != nil && !errors.Is(err, errKilled) {
+		removeBitmap()
+	}
+	return err
 }
 
 // moveConfig makes a guest belong to another node. The caller holds c.mu.

@@ -48,7 +48,7 @@ func TestClusterRepliesNameCopiedVolumes(t *testing.T) {
 				t.Errorf("%s may be stopped, or is at %.0f %%, after %q", name, l.percent, line)
 			}
 		}
-		if why := l.explainFailure(&task{Status: statusKilled}, "pve2"); strings.Contains(why, "pvesm free local-img:") != leavesDrive {
+		if why := l.explainFailure(&task{Status: statusKilled}, managed.Request{To: "pve2"}); strings.Contains(why, "pvesm free local-img:") != leavesDrive {
 			t.Errorf("%s: %q", name, why)
 		}
 	}

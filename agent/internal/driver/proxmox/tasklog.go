@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,12 +31,18 @@ type taskLog struct {
 	// cloudInit is the VM's local cloud-init drive, and isCloudInitTaken says that the destination already had one of that name.
 	cloudInit        string
 	isCloudInitTaken bool
+	// trackedDrives are the replicated disks to which the task has added a dirty bitmap, and blockedDrive one that already had it.
+	trackedDrives []string
+	blockedDrive  string
 	// isOver says that the memory is not being copied any more, for whatever reason.
 	isOver  bool
 	failure string // the first reason
 	// destination has the last two lines of the destination. They say why its QEMU has not started, and the error does not.
 	destination [2]string
 }
+
+// maxDrives keeps a remedy within the length of a failure. The next failure names a further drive.
+const maxDrives = 8
 
 const sizeForm = `([\d.]+ [KMGT]?i?B)`
 
@@ -55,6 +62,13 @@ var logLines = []struct {
 	{regexp.MustCompile(`^volume '.+' is '.+' on the target`), func(l *taskLog, _ []string) { l.hasCopiedVolume = true }},
 	{regexp.MustCompile(`^found generated disk '([\w.:/-]*vm-\d+-cloudinit[\w.]*)'`), func(l *taskLog, v []string) { l.cloudInit = v[0] }},
 	{regexp.MustCompile(`vm-\d+-cloudinit\S* already exists`), func(l *taskLog, _ []string) { l.isCloudInitTaken = true }},
+	{regexp.MustCompile(`^(\w{1,16}): (start tracking writes using|removing) block-dirty-bitmap 'repl_`), func(l *taskLog, v []string) {
+		l.trackedDrives = slices.DeleteFunc(slices.Clone(l.trackedDrives), func(drive string) bool { return drive == v[0] })
+		if v[1] != "removing" && len(l.trackedDrives) < maxDrives {
+			l.trackedDrives = append(l.trackedDrives, v[0])
+		}
+	}},
+	{regexp.MustCompile(`Bitmap already exists: repl_(\w{1,16})`), func(l *taskLog, v []string) { l.blockedDrive = v[0] }},
 	{regexp.MustCompile(`^(?:mirror|drive)-\w+: transferred ` + sizeForm + ` of ` + sizeForm), func(l *taskLog, v []string) { l.noteProgress(v[0], v[1]) }},
 	{regexp.MustCompile(`^(?:mirror|drive)-\w+: transferred ` + sizeForm + ` of .*, ready$`), func(l *taskLog, v []string) { l.disks += parseSize(v[0]) }},
 	{regexp.MustCompile(`^auto-increased downtime to continue migration: (\d+) ms`), func(l *taskLog, v []string) {
@@ -138,20 +152,39 @@ func (m *Manager) addLog(ctx context.Context, o managed.Request, t *task, place 
 	place.Copy.CanCancel = place.WhyNoCancel == ""
 	place.IsPreparing = place.WhyNoCancel == whyNoCancelYet
 	if t.hasFailed() {
-		place.Failure = t.describeFailure(l.explainFailure(t, o.To))
+		place.Failure = t.describeFailure(l.explainFailure(t, o))
 	}
 }
 
-// explainFailure names a cloud-init drive that is left on the destination. Its name is fixed, so it blocks each later migration.
-func (l *taskLog) explainFailure(t *task, to string) string {
-	remedy := fmt.Sprintf("unless the VM is on %[1]s, run `pvesm free %[2]s` there", to, shell.Quote(l.cloudInit))
+// explainFailure names what a killed task leaves behind: a cloud-init drive on the destination, and the dirty bitmaps of
+// replicated disks on the source. Their names are fixed, so they block each later migration.
+func (l *taskLog) explainFailure(t *task, o managed.Request) string {
+	freeDrive := fmt.Sprintf("unless the VM is on %[1]s, run `pvesm free %[2]s` there", o.To, shell.Quote(l.cloudInit))
 	switch {
 	case l.cloudInit != "" && l.isCloudInitTaken:
-		return "an earlier migration has left its cloud-init drive on the destination: " + remedy
-	case l.cloudInit != "" && l.hasCopiedVolume && t.Status == statusKilled:
-		return "the task was killed, and may have left the cloud-init drive on the destination: " + remedy
+		return "an earlier migration has left its cloud-init drive on the destination: " + freeDrive
+	case l.blockedDrive != "":
+		return "an earlier migration has left a dirty bitmap in the VM: " + adviseBitmapRemoval(o, []string{l.blockedDrive})
+	}
+
+	var leftovers []string
+	if l.cloudInit != "" && l.hasCopiedVolume {
+		leftovers = append(leftovers, "the cloud-init drive on the destination: "+freeDrive)
+	}
+	if len(l.trackedDrives) > 0 {
+		leftovers = append(leftovers, "a dirty bitmap in the VM, which blocks its next migration: "+adviseBitmapRemoval(o, l.trackedDrives))
+	}
+	if t.Status == statusKilled && len(leftovers) > 0 {
+		return "the task was killed, and may have left " + strings.Join(leftovers, "; and ")
 	}
 	return cmp.Or(l.failure, t.Status)
+}
+
+// adviseBitmapRemoval returns the call of cleanup_bitmaps (qemu-server, PVE/QemuMigrate.pm), for which `qm monitor` has no command.
+func adviseBitmapRemoval(o managed.Request, drives []string) string {
+	vmid, _ := strconv.Atoi(vmidOf(o.Reference)) // the API has listed it
+	script := fmt.Sprintf(`mon_cmd(%d, "block-dirty-bitmap-remove", node => "drive-$_", name => "repl_$_") for qw(%s)`, vmid, strings.Join(drives, " "))
+	return fmt.Sprintf("on %s, run `perl -MPVE::QemuServer::Monitor=mon_cmd -e %s`", o.From, shell.Quote(script))
 }
 
 const (
