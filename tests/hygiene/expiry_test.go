@@ -29,6 +29,7 @@ var (
 
 // measuredCode has the directories that decide each page's figures.
 var measuredCode = map[string][]string{
+	"agreement.md":      {"agent", "internal/blocker", "internal/verdict", "internal/rebootcheck", "cmd/headroom"},
 	"alerts.md":         {"agent/internal/health"},
 	"assess.md":         {"agent/internal/analysis", "agent/internal/capacity", "agent/internal/driver/proxmox"},
 	"capacity.md":       planningCode,
