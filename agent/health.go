@@ -245,6 +245,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		facts.IsFailoverUnknown = !isKnown
 		facts.UnprotectedVMs = count.Short
 		facts.FitsAtMeasuredUse = count.FitsAtMeasuredUse
+		facts.EndangeredVMs, facts.OverfilledHost = count.Endangered, count.Overfilled
 		facts.ShortZones = a.failover.ListShortZones()
 		facts.Votes = a.hostInfo().Votes
 	}

@@ -77,6 +77,7 @@ func (a *Agent) openServices() (err error) {
 	})
 	own.Reservations = a.reservations
 	own.Drainer = a.drainer
+	own.Evacuator = evacuator
 	return err
 }
 

@@ -137,6 +137,8 @@ type Capacity struct {
 	More  []MoreVMs `json:"more"`
 	// NeededForQuorum has the hosts whose failure would cost the platform its quorum. Fits is then false, even if all VMs fit.
 	NeededForQuorum []string `json:"needed_for_quorum,omitempty"`
+	// HACommands create the HA rules that keep the endangered guests from the hosts on which they cannot start. They migrate nothing.
+	HACommands []string `json:"ha_commands,omitempty"`
 	// YoungVMs counts the VMs that were measured for less than a week.
 	YoungVMs        int          `json:"young_vms"`
 	YoungContainers int          `json:"young_containers,omitempty"`
@@ -183,6 +185,10 @@ type Loss struct {
 	// How much of that resource the VMs need for 99 % of the time, of what the other hosts have together.
 	Share    *float64     `json:"share"`
 	Homeless []HomelessVM `json:"homeless"`
+	// Endangered are the guests that HA may leave down although another host could run them. They make Capacity.Fits false, but not Fits.
+	Endangered []EndangeredGuest `json:"endangered,omitempty"`
+	// Overfilled is a host whose memory would run out with the guests that HA is known to send there.
+	Overfilled *OverfilledHost `json:"overfilled,omitempty"`
 	// During names the other hosts that are drained at the worst time of the week, which this is about.
 	During []string `json:"during,omitempty"`
 	// Drain is null for a zone, and in a cluster of more than 64 hosts.

@@ -2109,6 +2109,11 @@ components:
           items:
             type: string
           type: array
+        ha_commands:
+          description: ha_commands create the HA rules that keep the endangered guests from the hosts on which they cannot start. They migrate nothing.
+          items:
+            type: string
+          type: array
         young_vms:
           description: young_vms counts the VMs that were measured for less than a week.
           type: integer
@@ -3182,6 +3187,26 @@ components:
       - peak_cores
       - usable_cores
       - full_s
+      type: object
+    EndangeredGuest:
+      description: EndangeredGuest is one that HA may send to a host on which it cannot start.
+      properties:
+        vm:
+          type: string
+        name:
+          type: string
+        host:
+          description: host is empty if HA's rules leave none.
+          type: string
+        reason:
+          type: string
+        unchecked:
+          description: unchecked means that reason only says why it is unknown whether the guest can start there.
+          type: boolean
+      required:
+      - vm
+      - name
+      - reason
       type: object
     Event:
       description: Event is one item of the event stream.
@@ -4261,6 +4286,15 @@ components:
           items:
             $ref: '#/components/schemas/HomelessVM'
           type: array
+        endangered:
+          description: endangered are the guests that HA may leave down although another host could run them. They make Capacity.fits false, but not fits.
+          items:
+            $ref: '#/components/schemas/EndangeredGuest'
+          type: array
+        overfilled:
+          allOf:
+          - $ref: '#/components/schemas/OverfilledHost'
+          description: overfilled is a host whose memory would run out with the guests that HA is known to send there.
         during:
           description: during names the other hosts that are drained at the worst time of the week, which this is about.
           items:
@@ -5093,6 +5127,17 @@ components:
       required:
       - more
       - destinations
+      type: object
+    OverfilledHost:
+      description: OverfilledHost is one to which HA would send more guests than its memory holds.
+      properties:
+        host:
+          type: string
+        short_mib:
+          type: number
+      required:
+      - host
+      - short_mib
       type: object
     OverrideReply:
       description: OverrideReply says that an override is in the journal.

@@ -57,13 +57,9 @@ func (c Capacity) HoldsAtMeasuredUse() bool {
 // findFailoverFault returns why the simulated failures do not prove N+1; no code: they do.
 func (c Capacity) findFailoverFault() (code CauseCode, sentence string) {
 	needed, zones := c.listShortHosts(), c.listShortZones()
-	var tied []string
-	guests := 0
+	tied, guests := c.listHomeless(), 0
 	for _, l := range c.Hosts {
 		guests += l.VMs + l.Containers
-		for _, vm := range l.Homeless {
-			tied = append(tied, vm.Name)
-		}
 	}
 	switch {
 	case len(c.Silent) > 0:
@@ -91,6 +87,19 @@ func (c Capacity) findFailoverFault() (code CauseCode, sentence string) {
 		return CauseFailoverLost, fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed)) + c.nameLimits(needed)
 	}
 	return CauseFailoverLost, "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "." + c.nameLimits(needed)
+}
+
+func (c Capacity) describeTiedVMs() string {
+	return "A pin, a host rule, anti-affinity, or local disks or devices tie these VMs to their hosts: " + names.ListFew(c.listHomeless()) + "."
+}
+
+func (c Capacity) listHomeless() (vms []string) {
+	for _, l := range c.Hosts {
+		for _, vm := range l.Homeless {
+			vms = append(vms, vm.Name)
+		}
+	}
+	return vms
 }
 
 // nameLimits returns a sentence with the resources that run out after the failure of these hosts; empty: the cause is no resource.
@@ -205,7 +214,7 @@ func (l Loss) Explain(name string) (sentences []string) {
 	for _, vm := range l.Homeless {
 		sentences = append(sentences, fmt.Sprintf("%s, %s fits on no host: %s.", without, vm.Name, vm.Reason))
 	}
-	return append(sentences, l.ExplainDrain()...)
+	return slices.Concat(sentences, l.ExplainRecovery(), l.ExplainDrain())
 }
 
 // ExplainDrain says why a drain of the host would end otherwise than its loss; nothing if both end alike.

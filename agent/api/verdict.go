@@ -143,9 +143,18 @@ func (c Capacity) Summary() string {
 
 // JudgeFailover computes Capacity.Verdict from the other fields.
 func (c Capacity) JudgeFailover() Verdict {
-	var causes []VerdictCause
-	if code, text := c.findFailoverFault(); code != "" {
-		causes = append(causes, VerdictCause{Code: code, Text: text, IsUnknown: code == CauseHostMissing || code == CauseTimedOut})
+	causes := c.listRecoveryCauses()
+	code, text := c.findFailoverFault()
+	fault := VerdictCause{Code: code, Text: text, IsUnknown: code == CauseHostMissing || code == CauseTimedOut}
+	switch code {
+	case "":
+	case CauseVMTiedToHost: // its text says that N+1 holds for all others
+		if len(Verdict{Causes: causes}.ListFaults()) > 0 {
+			fault.Text = c.describeTiedVMs()
+		}
+		causes = append(causes, fault)
+	default:
+		causes = slices.Insert(causes, 0, fault)
 	}
 
 	causes = append(causes, ListBlindSpots(c.Problems, c.Health)...)

@@ -181,6 +181,9 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 	}
 
 	writeLosses(w, c, verbose)
+	if len(c.HACommands) > historytext.ShownHACommands {
+		cli.WriteRow(w, "\n"+strings.Join(c.HACommands, "\n"))
+	}
 	writeMoreVMs(w, c)
 	writeStorage(w, c.Storage)
 	writeSection(w, "Notes", c.Explain())
@@ -204,6 +207,9 @@ func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
 			drains = yesNo(l.Drain.Empties)
 		}
 		fits := yesNo(l.Fits)
+		if recovery := historytext.DescribeRecovery(&l); l.Fits && recovery != "" {
+			fits = recovery
+		}
 		if l.FitsAtMeasuredUse {
 			fits = "at measured use"
 		}

@@ -15,14 +15,16 @@ type Cluster struct {
 	hosts        []*host // sorted by name
 	open, closed []*host // those that take VMs, in the order of compareHosts, and the others
 	// isExpected has the VMs that are on their way to a host, or for which one holds room in a drain.
-	isExpected map[planner.VMID]bool
-	policy     planner.Policy
-	now        time.Time
-	speed      float64       // of the cores in which all CPU demand is counted
-	payback    time.Duration // the mean of the hosts that have VMs
-	compare    Comparer
-	space      SpaceLookup
-	basis      memoryBasis
+	isExpected  map[planner.VMID]bool
+	policy      planner.Policy
+	now         time.Time
+	speed       float64       // of the cores in which all CPU demand is counted
+	payback     time.Duration // the mean of the hosts that have VMs
+	compare     Comparer
+	checkStarts StartCheck
+	haNodes     map[string]planner.HostID // of all that have answered, by their names in HA
+	space       SpaceLookup
+	basis       memoryBasis
 	// hasUnneededMemory is false if all guests need their full size.
 	hasUnneededMemory bool
 	changes           int // counts the scenarios that were applied, so that what each adds has its own IDs
@@ -36,7 +38,7 @@ func NewCluster(reports []*Sheet, coreSpeed float64, p planner.Policy, now time.
 		hosts = append(hosts, newHost(s, coreSpeed, now))
 	}
 	slices.SortFunc(hosts, compareNames)
-	c := &Cluster{policy: p, now: now, speed: coreSpeed, payback: averagePayback(reports)}
+	c := &Cluster{policy: p, now: now, speed: coreSpeed, payback: averagePayback(reports), haNodes: indexHANodes(reports)}
 	c.setHosts(hosts)
 	return c
 }

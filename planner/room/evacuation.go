@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"headroom/internal/hamodel"
 	"headroom/planner"
 	"headroom/planner/hostname"
 )
@@ -137,16 +138,9 @@ func (d *drain) countAfterDrain(p *packing, tally Tally) map[string]int {
 }
 
 func chooseByCount(held []Evacuee, counts map[string]int) outcome {
-	chosen := outcome{}
-	byGroup := map[string]string{}
+	chosen, counter := outcome{}, hamodel.NewCounter(counts)
 	for _, e := range held {
-		emptiest := slices.MinFunc(e.Hosts, func(a, b string) int { return cmp.Or(cmp.Compare(counts[a], counts[b]), cmp.Compare(a, b)) })
-		name := cmp.Or(byGroup[e.Group], emptiest)
-		if e.Group != "" {
-			byGroup[e.Group] = name
-		}
-		counts[name]++
-		chosen[e.VM] = []string{name}
+		chosen[e.VM] = []string{counter.Place(hamodel.ID(e.Group), e.Hosts)}
 	}
 	return chosen
 }

@@ -230,6 +230,7 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		ok = ok && isAmount(max(*s.Unneeded, -*s.Unneeded))
 	}
 	ok = ok && isAmount(s.Usable) && isAmount(s.BalloonTarget) && isAmount(s.BalloonLimit)
+	ok = ok && s.HA.IsValid()
 	s.Expected = lists.First(s.Expected, MaxExpected)
 	for _, holds := range [][]Hold{s.Holds, s.Expected} {
 		for i := range holds {
@@ -254,7 +255,12 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		if vm.Backup != nil {
 			vm.Backup.Hosts = lists.First(vm.Backup.Hosts, maxRules)
 		}
-		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
+		if vm.HA != nil {
+			for node, why := range vm.HA.Lacks {
+				vm.HA.Lacks[node] = CutText(why, maxText)
+			}
+		}
+		ok = ok && vm.HA.IsValid() && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
 	}
 	s.StaysOn = CutText(s.StaysOn, maxText)
 	if s.Power != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/internal/blocker"
+	"headroom/internal/hamodel"
 	"headroom/internal/voting"
 	"headroom/planner"
 	"headroom/planner/internal/lists"
@@ -75,6 +76,8 @@ type Sheet struct {
 	Machine Machine `json:"machine,omitzero"`
 	// Power is nil if its agent is too old to know of sleep.
 	Power *Power `json:"power,omitempty"`
+	// HA is nil if its platform has no guests under HA, or its agent is too old to report them.
+	HA *hamodel.Manager `json:"ha,omitempty"`
 }
 
 // VM is a VM in a Sheet.
@@ -93,6 +96,8 @@ type VM struct {
 	Home planner.HostID `json:"home,omitempty"`
 	// Backup is as in planner.VM.
 	Backup *planner.BackupCoverage `json:"backup,omitempty"`
+	// HA is nil unless the platform restarts it after a failure. It is for the agent to set.
+	HA *hamodel.Resource `json:"ha,omitempty"`
 	// Devices is nil unless it was asked for.
 	Devices *Devices `json:"devices,omitempty"`
 	// Arrives says that the VM is still on another host.

@@ -251,6 +251,10 @@ func (h *host) weighRisk() float64 {
 
 // whyTooFew says for which loss or drain the hosts that remain would not do; empty: they would for all.
 func (s *sleepCheck) whyTooFew(after *Cluster) string {
+	if why := after.whyRecoveryWorse(s.before); why != "" && s.keepsFailover {
+		return "without it, " + why
+	}
+
 	within := drainNotice
 	if s.mustPay {
 		after, within = after.withMargin(), drainNotice+expectedSleep/2

@@ -129,6 +129,7 @@ var onlyImports = map[string][]string{
 		"headroom/internal/storagetext", "headroom/internal/agentless", "headroom/internal/rulekind", "headroom/internal/ruletext",
 		"headroom/internal/rebootcheck", "headroom/internal/verdict"},
 	"internal/rulekind": {},
+	"internal/hamodel":  {},
 	"internal/measure":  {},
 	"internal/shell":    {},
 	"internal/verdict": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/agentless", "headroom/internal/plural",

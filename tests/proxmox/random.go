@@ -21,15 +21,15 @@ type player struct {
 	colleague colleague
 }
 
-// PlayRandom draws a cluster, and plays a drain, the guide's maintenance, a plan and mode auto on it. The trace gets
-// the site, what the operator is told, and the agents' logs. The test only fails if the cluster cannot be played.
+// PlayRandom draws a cluster, and plays a drain, the guide's maintenance, a plan, mode auto and the printed HA rules on it.
+// The trace gets the site, what the operator is told, and the agents' logs. The test only fails if the cluster cannot be played.
 func PlayRandom(t *testing.T, seed uint64, trace io.Writer) *judge.Judge {
 	random := rand.New(rand.NewPCG(seed, 0))
 	j := judge.New(judge.Draw(random))
 	simulate(t, j.Nodes, func(s *simulation) {
 		p := &player{simulation: s, random: random, judge: j}
 		s.agentLog = trace
-		p.trace("version %d, %s, nodes %v, backups %+v", j.Version, j.Storage, j.Nodes, j.Backups)
+		p.trace("version %d, %s, %s, nodes %v, backups %+v", j.Version, j.Storage, j.Scheduler, j.Nodes, j.Backups)
 		for _, g := range j.Guests {
 			p.trace("%+v", *g)
 		}
@@ -50,6 +50,7 @@ func PlayRandom(t *testing.T, seed uint64, trace io.Writer) *judge.Judge {
 			play()
 			p.endActivity()
 		}
+		p.playRecoveryRemedy()
 	})
 	return j
 }
@@ -138,7 +139,7 @@ func (p *player) endActivity() {
 	p.begin(judge.Watching, judge.Consent{})
 }
 
-func (p *player) askForFailover() {
+func (p *player) askForFailover() api.Capacity {
 	capacity, err := p.clientOf(p.drawNodes(1)[0]).Capacity(p.ctx)
 	p.require(err)
 	for _, node := range p.nodes {
@@ -146,6 +147,9 @@ func (p *player) askForFailover() {
 		p.change(func() { p.judge.CheckFailover(node, fits || capacity.Fits) })
 	}
 	p.trace("N+1: %+v", capacity.Hosts)
+
+	p.checkRecovery(&capacity)
+	return capacity
 }
 
 // playContention overloads a node. The operator may apply the plan, and then lets mode auto act.

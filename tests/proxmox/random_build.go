@@ -16,7 +16,7 @@ const calmCPU = 0.03
 // buildSite configures the mock as a site says, and starts its guests.
 func (s *simulation) buildSite(site *judge.Site) {
 	s.change(func() {
-		s.version, s.hasQDevice = site.Version, len(site.Nodes) == 2
+		s.version, s.scheduler, s.hasQDevice = site.Version, site.Scheduler, len(site.Nodes) == 2
 		s.moreStorages = []object{zfsStorage}
 		if site.Storage == judge.Ceph {
 			s.moreStorages, s.ceph = []object{cephStorage}, cephHealthy

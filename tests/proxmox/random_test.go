@@ -26,7 +26,7 @@ func TestRandomClusters(t *testing.T) {
 			for _, f := range j.Findings {
 				t.Errorf("%s in %s: %s", f.Fault, f.Activity, f.Text)
 			}
-			t.Logf("migrations: %v", j.Migrations)
+			t.Logf("migrations: %v; failed nodes: %v", j.Migrations, j.Recoveries)
 		})
 	}
 }

@@ -3,6 +3,8 @@ package driver
 import (
 	"context"
 
+	"headroom/internal/hamodel"
+	"headroom/planner"
 	"headroom/planner/room"
 )
 
@@ -10,4 +12,6 @@ import (
 type Evacuator interface {
 	// DescribeEvacuation asks the platform what that mode would do with this host now; nil: it would move no guest.
 	DescribeEvacuation(ctx context.Context) (*room.Evacuation, error)
+	// DescribeHA returns what is last known of that manager, and of the running guests that it would recover; nil: it has no guests.
+	DescribeHA() (*hamodel.Manager, map[planner.VMID]*hamodel.Resource)
 }

@@ -60,7 +60,8 @@ func (s *clusterSurvey) weighEvidence(findings []Problem, known tracker) []Probl
 func (s *clusterSurvey) isWitness(a *answer, p *Problem) bool {
 	switch p.Code {
 	case FailoverLost:
-		return p.Subject == "" && a.UnprotectedVMs > 0 || p.Subject == subjectZones && len(a.ShortZones) > 0
+		return p.Subject == "" && a.UnprotectedVMs > 0 || p.Subject == subjectZones && len(a.ShortZones) > 0 ||
+			p.Subject == api.SubjectHARecovery && len(a.EndangeredVMs) > 0 || p.Subject == api.SubjectHACrowding && a.OverfilledHost != ""
 	case VMRunsTwice:
 		_, runsVM := a.RunningVMs[p.Subject]
 		return runsVM

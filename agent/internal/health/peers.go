@@ -48,6 +48,10 @@ type HostFacts struct {
 	UnprotectedVMs int `json:"unprotected_vms,omitempty"`
 	// FitsAtMeasuredUse is true if these lack capacity only at their full size.
 	FitsAtMeasuredUse bool `json:"fits_at_measured_use,omitempty"`
+	// EndangeredVMs names some that HA may send to a host on which they cannot start.
+	EndangeredVMs []string `json:"endangered_vms,omitempty"`
+	// OverfilledHost would run out of memory with the VMs that HA sends there.
+	OverfilledHost string `json:"overfilled_host,omitempty"`
 	// ShortZones are those whose failure the cluster cannot tolerate, if this host watches that.
 	ShortZones []string `json:"short_zones,omitempty"`
 	// Votes are as in platform.HostInfo.

@@ -57,6 +57,13 @@ func (p Problem) trackingKey() problemKey {
 // plainWord is what may stand in a command that an administrator copies.
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
+// failoverRemedies are by subject.
+var failoverRemedies = map[string]string{
+	subjectQuorum:         voting.Remedy,
+	api.SubjectHARecovery: "run `headroom capacity`: it says what those nodes lack, and prints the HA rules that exclude them",
+	api.SubjectHACrowding: api.HACrowdingRemedy,
+}
+
 func (p Problem) renderForAPI() api.HealthProblem {
 	kind := p.Code.findKind()
 	host := cmp.Or(plainWord.FindString(p.Host), "the host")
@@ -64,8 +71,8 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	if p.Code == Contention { // that for CPU is stored and sent without a subject, as in earlier releases
 		p.Subject = cmp.Or(p.Subject, string(api.ResourceCPU))
 	}
-	if p.Code == FailoverLost && p.Subject == subjectQuorum {
-		kind.remedy = voting.Remedy
+	if p.Code == FailoverLost {
+		kind.remedy = cmp.Or(failoverRemedies[p.Subject], kind.remedy)
 	}
 	if p.Code == HostUnreachable && p.Subject == subjectIsolated {
 		kind.remedy = isolationRemedy

@@ -33,7 +33,8 @@ func listSorted(list []string) string { return names.ListFew(slices.Sorted(slice
 
 func (s *clusterSurvey) findProblems() []Problem {
 	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
-		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findLostZoneFailover(), s.findShortRunway(),
+		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findLostZoneFailover(), s.findUnsafeRecovery(),
+		s.findShortRunway(),
 		s.findNeededVoters(), s.findUnknownRunway(), s.findStorageProblems(), s.findLateHosts())
 }
 
@@ -178,6 +179,28 @@ func (s *clusterSurvey) findLostZoneFailover() []Problem {
 		}
 	}
 	return nil
+}
+
+// findUnsafeRecovery has no code of its own, for the reason of subjectQuorum.
+func (s *clusterSurvey) findUnsafeRecovery() (found []Problem) {
+	var endangered, crowding []string
+	for _, a := range s.answers {
+		endangered = append(endangered, a.EndangeredVMs...)
+		if a.OverfilledHost != "" {
+			crowding = append(crowding, a.name)
+		}
+	}
+
+	if len(endangered) > 0 {
+		slices.Sort(endangered)
+		text := "N+1 is not met: after a failure, HA may choose a node that cannot start " + names.ListFew(endangered)
+		found = append(found, Problem{Code: FailoverLost, Subject: api.SubjectHARecovery, Text: text})
+	}
+	if len(crowding) > 0 {
+		text := "N+1 is at risk: HA would overfill the memory of a node after the failure of " + listSorted(crowding)
+		found = append(found, Problem{Code: FailoverLost, Subject: api.SubjectHACrowding, Text: text})
+	}
+	return found
 }
 
 // subjectQuorum has no code of its own, because the rolling maintenance of earlier releases would stop at that.

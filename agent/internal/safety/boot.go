@@ -43,3 +43,18 @@ func ReduceToBoot(need planner.Need) planner.Need {
 	})
 	return need
 }
+
+// KindRefusal says that the host in Place must not get the VM, and in Value why.
+const KindRefusal = "refusal"
+
+// ReduceToStart returns what a guest needs to be started by its platform, which knows neither headroom's rules nor its
+// findings. The result does not identify the guest. Its own host reports the refusals that matter apart.
+func ReduceToStart(need planner.Need) planner.Need {
+	need = ReduceToBoot(need)
+	need.Hardware.Claims = slices.DeleteFunc(need.Hardware.Claims, func(c planner.Claim) bool {
+		return c.Kind == KindRefusal || c.Kind == KindFinding
+	})
+
+	return planner.Need{Method: need.Method, VCPUs: need.VCPUs, MachineType: need.MachineType, Hardware: need.Hardware,
+		Pools: need.Pools, Networks: need.Networks, Placement: need.Placement}
+}

@@ -85,6 +85,20 @@ func (p *Protection) CheckReplicaOn(host string) error {
 	return nil
 }
 
+// WhyNoRecoveryOn says why a replicated guest could not start on a host with recent data after a failure; empty: it could.
+func (p *Protection) WhyNoRecoveryOn(host string) string {
+	i := slices.IndexFunc(p.Replicas, func(r Replica) bool { return r.Host == host })
+	switch {
+	case len(p.Replicas) == 0:
+		return ""
+	case i < 0:
+		return "it has no replica there"
+	case !p.Replicas[i].isRecent():
+		return p.Replicas[i].describe()
+	}
+	return ""
+}
+
 func (p *Protection) applyReplicas(dom *platform.Domain) {
 	if slices.ContainsFunc(p.Replicas, Replica.isRecent) {
 		return

@@ -70,6 +70,8 @@ func drawFailures(losses []api.Loss) barChart {
 			bar.Percent, bar.Text = 100, "only at measured use"
 		case !l.Fits:
 			bar.Percent, bar.Text = 100, "not all VMs fit"
+		case historytext.DescribeRecovery(&l) != "":
+			bar.Percent, bar.Text, bar.IsContended = 100, "all VMs fit, but "+historytext.DescribeRecovery(&l), true
 		case l.Share == nil:
 			continue
 		default:

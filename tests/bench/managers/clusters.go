@@ -20,7 +20,8 @@ import (
 )
 
 const clustersMethod = "Seeds %d to %d. Each cluster has two to five nodes of version 8 or 9, on Ceph or replicated ZFS, with random containers, rules, " +
-	"backup jobs, broken replication and HA. It gets a drain with its dry run and return, the guide's `maintain` with a reboot, " +
+	"backup jobs, broken replication, and HA with any scheduler. Before each step, each node fails in a copy of it. " +
+	"It gets a drain with its dry run and return, the guide's `maintain` with a reboot, " +
 	"and an overload for a plan and mode `auto`. **Only the agents and their driver are real.** Proxmox VE, the guests, the kernels' counters, " +
 	"the network and time are simulated. [The judge's rules](../../proxmox/README.md#the-judge) define the figures."
 
@@ -105,27 +106,38 @@ func (c *counts) addCoverage(j *judge.Judge) {
 	c.add("N+1 verdicts on a node", float64(j.FailoverVerdicts))
 	c.add("verdicts OK", float64(j.PromisedFailovers))
 	c.add("verdicts not OK, although the judge can restart the guests", float64(j.CautiousFailovers))
+	for _, verdict := range []judge.RecoveryVerdict{judge.PlainlyOK, judge.Noted, judge.Warned, judge.Denied} {
+		c.add(nameRecoveries(verdict), float64(j.Recoveries[verdict].All))
+		c.add(nameRecoveries(verdict)+", and a guest was down", float64(j.Recoveries[verdict].Harmful))
+	}
+	c.add("guests that got a printed HA rule", float64(j.RestrictedGuests))
 }
+
+func nameRecoveries(verdict judge.RecoveryVerdict) string { return "failed nodes: " + string(verdict) }
+
+func findPercent(part, whole float64) float64 { return math.Round(1000*part/max(1, whole)) / 10 }
 
 func summariseClusters(judges []*judge.Judge, firstSeed uint64) result {
 	var figures, coverage counts
 	figures.add("random_clusters", float64(len(judges)))
-	for _, fault := range []judge.Fault{judge.BackupLost, judge.UnsafePlacement, judge.WrongFailover, judge.BrokenDryRun, judge.LeftBehind} {
+	for _, fault := range []judge.Fault{judge.BackupLost, judge.UnsafePlacement, judge.WrongFailover, judge.BrokenDryRun, judge.LeftBehind,
+		judge.WrongRecovery} {
 		figures.add(string(fault), 0)
 	}
-	findings, refusals := "", 0.0
+	findings, needless := "", map[judge.Fault]float64{}
 	for i, j := range judges {
 		coverage.addCoverage(j)
 		for _, f := range j.Findings {
-			if f.Fault == judge.NeedlessRefusal {
-				refusals++
+			if f.Fault == judge.NeedlessRefusal || f.Fault == judge.NeedlessWarning {
+				needless[f.Fault]++
 			} else {
 				figures.add(string(f.Fault), 1)
 			}
 			findings += fmt.Sprintf("| %d | %s | %s | %.300s |\n", firstSeed+uint64(i), f.Fault, f.Activity, strings.Join(strings.Fields(f.Text), " "))
 		}
 	}
-	figures.add("needless_refusals_percent", math.Round(1000*refusals/max(1, coverage.values[possibleDrains]))/10)
+	figures.add("needless_refusals_percent", findPercent(needless[judge.NeedlessRefusal], coverage.values[possibleDrains]))
+	figures.add("needless_failover_warnings_percent", findPercent(needless[judge.NeedlessWarning], coverage.values[nameRecoveries(judge.Warned)]))
 	r := result{Figures: figures.values, Sections: []section{
 		{"Random clusters", fmt.Sprintf(clustersMethod, firstSeed, firstSeed+uint64(len(judges))-1), figures.formatTable()},
 		{"What was judged", "The totals of these clusters. Migrations include returns, and those by HA.", coverage.formatTable()},

@@ -69,7 +69,8 @@ func TestAdviceCanFail(t *testing.T) {
 func TestEachFindingInAClusterFails(t *testing.T) {
 	expectVerdict(t, judgeClusters([]*judge.Judge{{}}, 7), "")
 
-	faults := []judge.Fault{judge.BackupLost, judge.UnsafePlacement, judge.WrongFailover, judge.BrokenDryRun, judge.LeftBehind, judge.NeedlessRefusal}
+	faults := []judge.Fault{judge.BackupLost, judge.UnsafePlacement, judge.WrongFailover, judge.BrokenDryRun, judge.LeftBehind, judge.NeedlessRefusal,
+		judge.WrongRecovery, judge.NeedlessWarning}
 	for _, fault := range faults {
 		j := &judge.Judge{Tally: judge.Tally{Findings: []judge.Finding{{Fault: fault}}}}
 		expectVerdict(t, judgeClusters([]*judge.Judge{nil, j}, 7), "seed 8: "+string(fault))

@@ -36,6 +36,11 @@ func Draw(random *rand.Rand) *Site {
 		d.keepApart(fmt.Sprint("pair", i))
 	}
 	d.addBackups()
+
+	d.Scheduler = pick(d, Basic, Basic, Static, Dynamic)
+	if d.Version < 9 && d.Scheduler == Dynamic {
+		d.Scheduler = Static
+	}
 	return d.Site
 }
 

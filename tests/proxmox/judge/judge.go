@@ -17,6 +17,8 @@ const (
 	BrokenDryRun    Fault = "broken_dry_runs"
 	LeftBehind      Fault = "guests_left_behind"
 	NeedlessRefusal Fault = "needless_refusals"
+	WrongRecovery   Fault = "wrong_failovers"
+	NeedlessWarning Fault = "needless_failover_warnings"
 )
 
 // Finding is one violation.
@@ -36,6 +38,7 @@ const (
 	Planning    Activity = "plan"
 	Draining    Activity = "drain"
 	Maintaining Activity = "maintain"
+	Restricting Activity = "HA rules"
 )
 
 // Tally has the findings, and counts what was judged.
@@ -47,6 +50,9 @@ type Tally struct {
 	// FailoverVerdicts are one for each node and question. CautiousFailovers say no although the judge can restart the guests.
 	FailoverVerdicts, PromisedFailovers, CautiousFailovers int
 	AnnouncedLosses                                        int
+	Recoveries                                             map[RecoveryVerdict]Recoveries
+	// RestrictedGuests have got a printed HA rule.
+	RestrictedGuests int
 }
 
 // Judge follows the guests of a site. It is not safe for concurrent use.
@@ -65,7 +71,7 @@ type Judge struct {
 
 // New returns the judge of a site, which it changes as the guests migrate.
 func New(site *Site) *Judge {
-	j := &Judge{Site: site, Tally: Tally{Migrations: map[Activity]int{}}}
+	j := &Judge{Site: site, Tally: Tally{Migrations: map[Activity]int{}, Recoveries: map[RecoveryVerdict]Recoveries{}}}
 	j.Begin(Watching, Consent{})
 	j.origins = j.homes
 	return j
@@ -89,6 +95,9 @@ func (j *Judge) CheckMigration(id int, to string) {
 	g := j.FindGuest(id)
 	j.Migrations[j.activity]++
 	what := fmt.Sprintf("%s went from %s to %s", g.Name, g.Node, to)
+	if j.activity == Restricting {
+		j.Report(WrongRecovery, "%s because of a printed rule", what)
+	}
 	if err := j.newLayout(0).checkArrival(g, to); err != nil {
 		j.Report(UnsafePlacement, "%s, but %v", what, err)
 	}

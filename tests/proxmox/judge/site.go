@@ -35,9 +35,11 @@ const (
 type Site struct {
 	Version int
 	Storage Storage
-	Nodes   []Node
-	Guests  []*Guest
-	Backups []BackupJob
+	// Scheduler may be empty, which means Basic.
+	Scheduler Scheduler
+	Nodes     []Node
+	Guests    []*Guest
+	Backups   []BackupJob
 }
 
 // Node is a host.

@@ -32,6 +32,9 @@ type Unprotected struct {
 	Short, Tied int
 	// FitsAtMeasuredUse is as in room.Loss.
 	FitsAtMeasuredUse bool
+	// Endangered names some that HA may send to a host on which they cannot start. Overfilled is a host to which it would send too many.
+	Endangered []string
+	Overfilled string
 }
 
 // ownLoss is the result of a survey, and the cluster at its time.
@@ -104,7 +107,7 @@ func (s *Checker) confirmLastSurvey(ctx context.Context, peers []hosts.Host) boo
 	}
 	sample, isKnown := s.simulateOwnLoss(ctx, samplePeers(peers, sampledHosts))
 	switch {
-	case !isKnown || sample.Tied != last.Tied:
+	case !isKnown || sample.Tied != last.Tied || len(sample.Endangered)+len(last.Endangered) > 0 || last.Overfilled != "":
 		return false
 	case last.Short == 0:
 		return sample.Short == 0
@@ -127,6 +130,7 @@ func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (coun
 		short, _ := room.Changed{Cluster: cluster}.AtMeasuredUse().CountUnprotected(s.opts.ID)
 		count.FitsAtMeasuredUse = short == 0
 	}
+	count.addOwnRecovery(cluster, s.opts.Hosts.Self().Name)
 	return count, count.Short == 0 || s.canProveShortage(&reports, comparer)
 }
 

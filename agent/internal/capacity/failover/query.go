@@ -58,6 +58,7 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherL
 	forLosses, cancelLosses := context.WithTimeout(ctx, lossesTime)
 	defer cancelLosses()
 	q.cluster.Cluster = q.comparer.NewCluster(forLosses)
+	present := q.cluster.Cluster
 	_, measured := q.cluster.SumCapacity()
 	var scenario room.Scenario
 	if !asked.IsZero() {
@@ -78,6 +79,7 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherL
 	remaining := survey.Reports{Received: listRemaining(reports.Received, scenario)}
 	out.Storage, out.Notes = s.opts.Surveyor.GatherStorage(ctx, &remaining)
 	addQuorum(&out, reports.Received, scenario)
+	addRecovery(&out, present)
 	if losses == nil {
 		cancel() // the other parts need the same comparisons, and more
 	}

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/safety"
 	"headroom/agent/names"
 	"headroom/agent/records"
+	"headroom/internal/hamodel"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -21,6 +22,8 @@ type compareRequest struct {
 	Need planner.Need `json:"need"`
 	// IsNew says that the VM does not run yet.
 	IsNew bool `json:"is_new,omitempty"`
+	// IsStart asks only whether the VM would start. The answer of an agent that knows this repeats it.
+	IsStart bool `json:"is_start,omitempty"`
 }
 
 type compareAnswer struct {
@@ -35,6 +38,7 @@ type compareAnswer struct {
 	ChecksFindings bool     `json:"checks_findings,omitempty"`
 	ChecksAccess   bool     `json:"checks_access,omitempty"`
 	Unchecked      []string `json:"unchecked,omitempty"`
+	IsStart        bool     `json:"is_start,omitempty"`
 
 	isTooOld   bool // to be asked
 	hasExpired bool // the caller had no time left
@@ -46,6 +50,10 @@ func (s *Surveyor) compareConcurrently(ctx context.Context, requests []compareRe
 	var wg sync.WaitGroup
 	for i, r := range requests {
 		wg.Go(func() {
+			if r.IsStart {
+				answers[i] = s.compareStart(ctx, r.Need)
+				return
+			}
 			if !r.IsNew {
 				answers[i] = s.compareMigration(ctx, r.Need)
 				return
@@ -124,6 +132,7 @@ type Comparer struct {
 	skipped map[string][]string
 	// cached has the problem that each comparison has found; nil: none is cached.
 	cached     map[comparison]string
+	starts     map[startKey]map[planner.HostID]hamodel.Refusal
 	hasExpired bool
 }
 
@@ -146,7 +155,8 @@ type route struct {
 
 // NewComparer returns a Comparer for some reports. own may be nil.
 func (s *Surveyor) NewComparer(g *Reports, own Source) *Comparer {
-	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}, skipped: map[string][]string{}}
+	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}, skipped: map[string][]string{},
+		starts: map[startKey]map[planner.HostID]hamodel.Refusal{}}
 }
 
 // NewCachingComparer returns a Comparer whose clusters share the hosts' answers.
@@ -174,7 +184,8 @@ func (c *Comparer) NewClusterFor(ctx context.Context, ofNewVM map[planner.HostID
 		}
 	}
 	findSpace := func(vm planner.VMID, to planner.HostID) []room.PoolSpace { return c.space[route{vm, to}] }
-	return c.s.NewCluster(c.g).WithSpace(findSpace).WithComparer(func(questions []room.Question) []string {
+	checkStarts := func(vms []*room.VM) []map[planner.HostID]hamodel.Refusal { return c.checkStarts(ctx, vms) }
+	return c.s.NewCluster(c.g).WithSpace(findSpace).WithStartCheck(checkStarts).WithComparer(func(questions []room.Question) []string {
 		answers := c.askQuestions(ctx, questions, sources)
 		for i, q := range questions {
 			if q.VM.Need.VM == "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"headroom/agent/internal/driver"
+	"headroom/internal/hamodel"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -12,6 +13,8 @@ import (
 type Evacuator interface {
 	// DescribeEvacuation is as in driver.Evacuator. ids has the running guests by their Domain.Reference.
 	DescribeEvacuation(ctx context.Context, ids map[string]planner.VMID) (*room.Evacuation, error)
+	// DescribeHA is as in driver.Evacuator, with the guests by their Domain.Reference.
+	DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource)
 }
 
 var _ driver.Evacuator = (*Driver)(nil)
@@ -22,11 +25,31 @@ func (d *Driver) DescribeEvacuation(ctx context.Context) (*room.Evacuation, erro
 	if !ok {
 		return nil, nil
 	}
-	ids := map[string]planner.VMID{}
+	return evacuator.DescribeEvacuation(ctx, d.indexReferences())
+}
+
+// DescribeHA implements driver.Evacuator.
+func (d *Driver) DescribeHA() (*hamodel.Manager, map[planner.VMID]*hamodel.Resource) {
+	evacuator, ok := d.manager.(Evacuator)
+	if !ok {
+		return nil, nil
+	}
+
+	manager, byReference := evacuator.DescribeHA()
+	resources := map[planner.VMID]*hamodel.Resource{}
+	for reference, id := range d.indexReferences() {
+		resources[id] = byReference[reference]
+	}
+	return manager, resources
+}
+
+func (d *Driver) indexReferences() map[string]planner.VMID {
 	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	ids := map[string]planner.VMID{}
 	for id, s := range d.seen {
 		ids[s.reference] = id
 	}
-	d.mu.Unlock()
-	return evacuator.DescribeEvacuation(ctx, ids)
+	return ids
 }

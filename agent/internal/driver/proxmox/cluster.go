@@ -14,6 +14,7 @@ import (
 	"strconv"
 
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -226,8 +227,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 // guestInterface matches the interfaces that Proxmox VE makes for one guest.
 var guestInterface = regexp.MustCompile(`^(tap|veth|fwbr|fwpr|fwln)\d+[ip]\d+$`)
 
-// claimRefusal says that the node in Place must not get the VM, and in Value why.
-const claimRefusal = "refusal"
+const claimRefusal = safety.KindRefusal
 
 // Compare returns what the VM's own node has found out about this one.
 func (m *Manager) Compare(need *planner.Need) []string {

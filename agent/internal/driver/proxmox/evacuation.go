@@ -5,19 +5,19 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/hamodel"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
 var _ managed.Evacuator = (*Manager)(nil)
 
-// DescribeEvacuation predicts HA's maintenance mode, as select_service_node in PVE/HA/Manager.pm decides it.
+// DescribeEvacuation predicts HA's maintenance mode.
 func (m *Manager) DescribeEvacuation(ctx context.Context, ids map[string]planner.VMID) (*room.Evacuation, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
@@ -37,17 +37,10 @@ func (m *Manager) DescribeEvacuation(ctx context.Context, ids map[string]planner
 	if err != nil {
 		return nil, err
 	}
-	if cmp.Or(findOption(o.CRS, "ha"), "basic") == "basic" {
-		evacuation.Tallies = c.listTallies()
+	for _, counting := range c.ha.listCountings(o) {
+		evacuation.Tallies = append(evacuation.Tallies, c.countGuests(counting))
 	}
 	return &evacuation, nil
-}
-
-func (s *service) reference() string { return strings.TrimPrefix(s.ID, "vm:") }
-
-// locate returns a guest's node. HA's own status lags behind a migration.
-func (c *cluster) locate(s *service) string {
-	return string(cmp.Or(c.resources[word(vmidOf(s.reference()))].Node, s.Node))
 }
 
 func (c *cluster) listEvacuees(ids map[string]planner.VMID) (guests []room.Evacuee) {
@@ -56,14 +49,14 @@ func (c *cluster) listEvacuees(ids map[string]planner.VMID) (guests []room.Evacu
 		if c.locate(&s) != c.node || !s.shouldRun() || s.CRMState == "error" {
 			continue
 		}
-		partners := c.ha.listPartners(id)
+		resource := c.describeResource(&s)
 		dom := platform.Domain{Reference: s.reference(), State: platform.Running, Migratable: true}
 		c.applyHA(&dom, map[string][]api.Rule{})
 		guest := room.Evacuee{
 			VM:    ids[dom.Reference],
 			Name:  cmp.Or(string(c.resources[word(vmidOf(dom.Reference))].Name), id),
-			Hosts: c.listEvacuationNodes(partners),
-			Group: slices.Min(partners),
+			Hosts: resource.ListChoices(c.listOpenNodes(), c.node),
+			Group: string(resource.Group),
 		}
 		if rule, isHeld := dom.Blockers.Find(blocker.HARule); isHeld && !dom.Blockers.Has(blocker.TiedToHost) {
 			guest.Hold = rule.String()
@@ -75,93 +68,25 @@ func (c *cluster) listEvacuees(ids map[string]planner.VMID) (guests []room.Evacu
 	return guests
 }
 
-// listPartners returns a service with all that HA keeps together with it, also through a chain of rules.
-func (ha *highAvailability) listPartners(id string) []string {
-	partners := []string{id}
-	for i := 0; i < len(partners); i++ {
-		for _, other := range ha.listRelated(partners[i], "positive") {
-			if !slices.Contains(partners, other) {
-				partners = append(partners, other)
-			}
-		}
-	}
-	return partners
-}
-
-// listRelated returns the members of a service's resource affinity rules of one kind.
-func (ha *highAvailability) listRelated(id, affinity string) (related []string) {
-	for _, r := range ha.rules {
-		if r.Type == "resource-affinity" && r.Affinity == affinity && r.covers(id) {
-			related = append(related, strings.Split(r.Resources, ",")...)
-		}
-	}
-	return related
-}
-
-// listEvacuationNodes returns the nodes among which HA chooses for some partners, which share their rules.
-// HA does not fall back to a lower priority if negative affinity excludes all nodes of the highest.
-func (c *cluster) listEvacuationNodes(partners []string) []string {
-	nodes := slices.DeleteFunc(slices.Sorted(maps.Keys(c.online)), func(node string) bool { return node == c.node || !c.isOpen(node) })
-	for _, r := range c.ha.rules {
-		if r.Type == "node-affinity" && slices.ContainsFunc(partners, r.covers) {
-			nodes = r.selectBest(nodes)
-		}
-	}
-	for _, partner := range partners {
-		for _, id := range c.ha.listRelated(partner, "negative") {
-			if other, ok := c.ha.services[id]; ok && other.occupiesNode() {
-				nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == c.locate(&other) })
-			}
-		}
-	}
-	return nodes
-}
-
-// selectBest returns the nodes that have the highest priority in a node affinity rule.
-func (r *haRule) selectBest(nodes []string) (best []string) {
-	highest := unlisted
-	for _, node := range nodes {
-		priority := priorityOf(r.Nodes, node)
-		if r.Affinity == "negative" {
-			priority = unlisted - min(priority, 0)
-		}
-		if priority < highest || priority == unlisted && r.Strict != 0 {
-			continue
-		}
-		if priority > highest {
-			best, highest = nil, priority
-		}
-		best = append(best, node)
-	}
-	return best
-}
-
-func (s *service) occupiesNode() bool {
-	return !slices.Contains([]string{"", "stopped", "request_start"}, s.CRMState)
-}
-
-// listTallies counts as the scheduler "basic" does. Later releases of version 9 include the guests without HA,
-// and the release that counts is that of HA's master.
-func (c *cluster) listTallies() []room.Tally {
-	managed := room.Tally{Guests: map[string]int{}}
+// countGuests counts as the scheduler "basic" does.
+func (c *cluster) countGuests(counting hamodel.Counting) room.Tally {
+	tally := room.Tally{Guests: map[string]int{}, CountsAll: counting == hamodel.CountsAll}
 	for node := range c.online {
-		managed.Guests[node] = 0
+		tally.Guests[node] = 0
 	}
+
 	isManaged := map[word]bool{}
 	for _, s := range c.ha.services {
 		isManaged[word(vmidOf(s.reference()))] = true
 		if s.occupiesNode() {
-			managed.Guests[c.locate(&s)]++
+			tally.Guests[c.locate(&s)]++
 		}
 	}
-	if c.ha.lacksRules {
-		return []room.Tally{managed}
-	}
-	all := room.Tally{Guests: maps.Clone(managed.Guests), CountsAll: true}
+
 	for vmid, r := range c.resources {
-		if !isManaged[vmid] && r.Status != "stopped" {
-			all.Guests[string(r.Node)]++
+		if tally.CountsAll && !isManaged[vmid] && r.Status != "stopped" {
+			tally.Guests[string(r.Node)]++
 		}
 	}
-	return []room.Tally{all, managed}
+	return tally
 }

@@ -31,6 +31,7 @@ type highAvailability struct {
 	activeNodes []string
 	// hasReleasedWatchdogs is true once disarming is complete.
 	hasReleasedWatchdogs bool
+	reportsFencing       bool
 	// lacksRules says that this version has groups, from which the rules are derived.
 	lacksRules bool
 }
@@ -191,6 +192,7 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 		case s.Type == "master":
 			ha.hasMaster = strings.Contains(s.Status, "(active,")
 		case s.Type == "fencing":
+			ha.reportsFencing = true
 			ha.isDisarmed = strings.HasPrefix(s.Armed, "disarm")
 			ha.hasReleasedWatchdogs = s.Armed == "disarmed"
 		case s.Type == "service" && s.Wanted != "ignored" && s.State != "ignore" && s.State != "ignored":

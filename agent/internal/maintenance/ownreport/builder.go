@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/capacity/reservations"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/planner"
@@ -20,7 +21,8 @@ type Builder struct {
 	Policy          func() planner.Policy
 	DescribePower   func() *room.Power
 	DescribeMachine func() room.Machine
-	Shutdown        *shutdown.Judge // nil: nothing is known to keep the host on
+	Shutdown        *shutdown.Judge  // nil: nothing is known to keep the host on
+	Evacuator       driver.Evacuator // nil: the platform has no HA manager
 }
 
 // BuildReport returns this host's capacity report. Without all its data it has none.
@@ -39,7 +41,20 @@ func (b *Builder) BuildReport() (*room.Sheet, error) {
 		report.Votes = b.Shutdown.TallyVotes()
 	}
 	b.Drainer.AddToReport(report)
+	b.addHA(report)
 	return report, nil
+}
+
+func (b *Builder) addHA(report *room.Sheet) {
+	if b.Evacuator == nil {
+		return
+	}
+
+	manager, resources := b.Evacuator.DescribeHA()
+	report.HA = manager
+	for i := range report.VMs {
+		report.VMs[i].HA = resources[report.VMs[i].Need.VM]
+	}
 }
 
 // BuildDegradedReport is BuildReport, but a host that lacks data reports its last known VMs, and is closed to others.

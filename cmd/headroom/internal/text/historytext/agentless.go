@@ -35,6 +35,7 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 			"How fast the VMs change their memory is unknown, so a busy one takes longer, with more downtime."
 	}
 
+	out.addRecoveryTables(&r.Capacity, rows)
 	out.addTables(rows, tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage, found.FullStorages))
 	out.addTables(rows, tabulateSizes(a, "a month")...)
 	out.addTables(rows, plan.Steps)
@@ -166,6 +167,8 @@ func tabulateAssessedHosts(r *agentless.Result) Table {
 			verdict = "unknown"
 		case slices.Contains(r.Capacity.NeededForQuorum, loss.Name):
 			verdict = "the quorum is lost"
+		case loss.Fits && DescribeRecovery(&loss) != "":
+			verdict = "all guests fit elsewhere, but " + DescribeRecovery(&loss)
 		case loss.Fits:
 			verdict = "all guests fit elsewhere"
 		case loss.FitsAtMeasuredUse:

@@ -130,6 +130,7 @@ func (o *Overview) addFailoverStep(c *api.Capacity) {
 	case slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return l.HasTimedOut }):
 		o.addStep(urgentFailover, "Find the slow host or storage, and check again.")
 	}
+	o.addRecoverySteps(c)
 	if c.HoldsAtMeasuredUse() {
 		o.addStep(urgentFailover, "Check which guests fill their memory when they boot. Shrink them, or restart them last after a failure.")
 	} else if lacksCapacity && !hasRemedy && len(c.Silent) == 0 {

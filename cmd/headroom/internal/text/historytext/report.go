@@ -85,6 +85,7 @@ func NewReportWithCapacity(r *api.ClusterReport, capacity *api.Capacity, rows in
 	out.addLimit("Time lost to memory and network is an estimate.")
 	out.addLimit("Unless the platform counts it as used, a suggested memory size leaves no extra space for the guest's page cache.")
 
+	out.addRecoveryTables(capacity, rows)
 	out.addTables(rows, tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited))
 	out.addTables(rows, tabulateSizes(a, "90 days")...)
 	return out

@@ -1,0 +1,151 @@
+package proxmox
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"headroom/internal/hamodel"
+)
+
+// DescribeHA returns what the last answers say about HA, and about the running guests of this node by their Domain.Reference.
+func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource) {
+	c, _ := m.cluster.Last()
+	if len(c.ha.services) == 0 {
+		return nil, nil
+	}
+	o, _ := m.options.Last()
+	list, _ := m.list.Last()
+
+	manager := &hamodel.Manager{Node: c.node, Open: c.listOpenNodes(), Countings: c.ha.listCountings(o), HasGroups: c.ha.lacksRules,
+		Members: map[string][]hamodel.ID{}}
+	resources := map[string]*hamodel.Resource{}
+	for _, g := range list.listActive() {
+		s, isManaged := c.ha.services[serviceOf(g.reference())]
+		if !isManaged || !s.shouldRun() {
+			continue
+		}
+
+		resource := c.describeResource(&s)
+		resource.Lacks = m.listLacks(&c, &g)
+		resources[g.reference()] = resource
+		if name := resource.Rule.Name; name != "" && manager.Members[name] == nil {
+			manager.Members[name] = c.ha.listMembers(name)
+		}
+	}
+	return manager, resources
+}
+
+func (c *cluster) listOpenNodes() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.online)), func(node string) bool { return !c.isOpen(node) })
+}
+
+// listCountings returns nothing unless the scheduler is "basic". The version that counts is that of HA's master. A status with
+// an entry for fencing is from 5.1.3 or later.
+func (ha *highAvailability) listCountings(o options) []hamodel.Counting {
+	switch {
+	case cmp.Or(findOption(o.CRS, "ha"), "basic") != "basic":
+		return nil
+	case ha.lacksRules:
+		return []hamodel.Counting{hamodel.CountsResources}
+	case ha.reportsFencing:
+		return []hamodel.Counting{hamodel.CountsAll}
+	}
+	return []hamodel.Counting{hamodel.CountsAll, hamodel.CountsResources}
+}
+
+// describeResource merges the rules of the services that HA keeps together, as HA does.
+func (c *cluster) describeResource(s *service) *hamodel.Resource {
+	partners := c.ha.listPartners(s.ID)
+	resource := &hamodel.Resource{ID: hamodel.ID(s.ID), StaysAway: !s.hasFailback(), Apart: map[hamodel.ID]string{}}
+	if len(partners) > 1 {
+		resource.Group = hamodel.ID(slices.Min(partners))
+	}
+
+	for _, r := range c.ha.rules {
+		if r.Type == "node-affinity" && slices.ContainsFunc(partners, r.covers) {
+			resource.Rule = c.convertRule(&r)
+		}
+	}
+
+	for _, partner := range partners {
+		for _, id := range c.ha.listRelated(partner, "negative") {
+			if other, ok := c.ha.services[id]; ok && id != partner && other.occupiesNode() {
+				resource.Apart[hamodel.ID(id)] = c.locate(&other)
+			}
+		}
+	}
+	return resource
+}
+
+func (c *cluster) convertRule(r *haRule) hamodel.Rule {
+	rule := hamodel.Rule{Name: string(r.Name), Priorities: map[string]int{}, IsStrict: r.Strict != 0, IsNegative: r.Affinity == "negative"}
+	for node := range c.online {
+		priority := priorityOf(r.Nodes, node)
+		if isListed := priority != unlisted; isListed != rule.IsNegative {
+			rule.Priorities[node] = min(max(0, priority), math.MaxInt32)
+		}
+	}
+	return rule
+}
+
+func (ha *highAvailability) listMembers(ruleName string) (members []hamodel.ID) {
+	for _, r := range ha.rules {
+		if string(r.Name) != ruleName {
+			continue
+		}
+		for id := range strings.SplitSeq(r.Resources, ",") {
+			members = append(members, hamodel.ID(id))
+		}
+	}
+	return members
+}
+
+// listLacks returns by node the storage, mapped device or replica without which a guest could not start there.
+func (m *Manager) listLacks(c *cluster, g *guest) map[string]string {
+	check, protection := m.detailsOf(g.id).check, m.describeProtection(c, g.VMID)
+
+	lacks := map[string]string{}
+	for node := range c.online {
+		if why := cmp.Or(check.describeLacks(node), protection.WhyNoRecoveryOn(node)); why != "" && node != c.node {
+			lacks[node] = why
+		}
+	}
+	return lacks
+}
+
+func (s *service) reference() string { return strings.TrimPrefix(s.ID, "vm:") }
+
+// locate returns a guest's node. HA's own status lags behind a migration.
+func (c *cluster) locate(s *service) string {
+	return string(cmp.Or(c.resources[word(vmidOf(s.reference()))].Node, s.Node))
+}
+
+func (s *service) occupiesNode() bool {
+	return !slices.Contains([]string{"", "stopped", "request_start"}, s.CRMState)
+}
+
+// listPartners returns a service with all that HA keeps together with it, also through a chain of rules.
+func (ha *highAvailability) listPartners(id string) []string {
+	partners := []string{id}
+	for i := 0; i < len(partners); i++ {
+		for _, other := range ha.listRelated(partners[i], "positive") {
+			if !slices.Contains(partners, other) {
+				partners = append(partners, other)
+			}
+		}
+	}
+	return partners
+}
+
+// listRelated returns the members of a service's resource affinity rules of one kind.
+func (ha *highAvailability) listRelated(id, affinity string) (related []string) {
+	for _, r := range ha.rules {
+		if r.Type == "resource-affinity" && r.Affinity == affinity && r.covers(id) {
+			related = append(related, strings.Split(r.Resources, ",")...)
+		}
+	}
+	return related
+}

@@ -1,0 +1,141 @@
+package room
+
+import (
+	"maps"
+	"slices"
+
+	"headroom/internal/hamodel"
+	"headroom/planner"
+)
+
+// A packing shows that the guests of a failed host have places. This file asks whether the platform's HA manager finds them.
+
+// StartCheck asks the hosts whether they could start some VMs, whatever their rules and the free capacity.
+// It returns the refusals for each VM.
+type StartCheck func(vms []*VM) []map[planner.HostID]hamodel.Refusal
+
+// WithStartCheck returns the cluster with a way to ask the hosts. Without one, only what a VM's own host knows counts.
+func (c *Cluster) WithStartCheck(check StartCheck) *Cluster {
+	out := *c
+	out.checkStarts = check
+	return &out
+}
+
+// CheckRecovery says what can go wrong when HA recovers the guests of a host, and which commands prevent that.
+// Only the hosts that have told their VMs' devices are checked for those.
+func (c *Cluster) CheckRecovery() (recovery hamodel.Recovery, commands []string) {
+	for _, managed := range c.withoutExpected(isAnyHold).withArrivalsComplete().listHAClusters() {
+		found := managed.CheckRecovery()
+		recovery.Hazards = append(recovery.Hazards, found.Hazards...)
+		recovery.Crowdings = append(recovery.Crowdings, found.Crowdings...)
+		commands = append(commands, managed.ListCommands(found.Hazards)...)
+	}
+	return recovery, commands
+}
+
+// whyRecoveryWorse says what HA would do wrong in this cluster, and not in an earlier one; empty: nothing.
+func (c *Cluster) whyRecoveryWorse(before *Cluster) string {
+	after, _ := c.CheckRecovery()
+	if len(after.Hazards)+len(after.Crowdings) == 0 {
+		return ""
+	}
+
+	earlier, _ := before.CheckRecovery()
+	return after.WhyWorseThan(earlier)
+}
+
+func (c *Cluster) listHAClusters() (clusters []hamodel.Cluster) {
+	byPlatform := map[string][]*host{}
+	for _, h := range c.hosts {
+		if h.HA != nil {
+			byPlatform[h.Platform] = append(byPlatform[h.Platform], h)
+		}
+	}
+
+	for _, platform := range slices.Sorted(maps.Keys(byPlatform)) {
+		clusters = append(clusters, c.newHACluster(byPlatform[platform]))
+	}
+	return clusters
+}
+
+// newHACluster takes the guests' nodes from the hosts, on which a question may have moved them.
+func (c *Cluster) newHACluster(hosts []*host) (cluster hamodel.Cluster) {
+	var resources []*VM
+	nodes := map[hamodel.ID]string{}
+	for _, h := range hosts {
+		for i := range h.VMs {
+			if vm := &h.VMs[i]; vm.HA != nil {
+				resources, nodes[vm.HA.ID] = append(resources, vm), h.HA.Node
+			}
+		}
+	}
+
+	refusals := make([]map[planner.HostID]hamodel.Refusal, len(resources))
+	if c.checkStarts != nil && len(resources) > 0 {
+		refusals = c.checkStarts(resources)
+	}
+
+	for _, h := range hosts {
+		node := c.newHANode(h)
+		for i := range h.VMs {
+			if vm := &h.VMs[i]; vm.HA != nil {
+				node.Guests = append(node.Guests, c.newHAGuest(vm, hosts, refusals[0], nodes))
+				refusals = refusals[1:]
+			}
+		}
+		node.Others = len(h.VMs) + len(h.Containers) - len(node.Guests)
+		cluster = append(cluster, node)
+	}
+	return cluster
+}
+
+// newHANode returns a host without its guests. The nodes that a question has switched off are not open.
+func (c *Cluster) newHANode(h *host) *hamodel.Node {
+	memory := h.SumMemory()
+	node := &hamodel.Node{Manager: *h.HA, Host: h.Name, MemoryMiB: h.Machine.MemoryMiB, FreeMiB: float64(memory.Usable - memory.Needed)}
+
+	node.Open = slices.DeleteFunc(slices.Clone(node.Open), func(name string) bool {
+		id, hasReported := c.haNodes[name]
+		return hasReported && c.findHost(id) == nil
+	})
+	return node
+}
+
+func (c *Cluster) newHAGuest(vm *VM, hosts []*host, refusals map[planner.HostID]hamodel.Refusal, nodes map[hamodel.ID]string) hamodel.Guest {
+	g := hamodel.Guest{Resource: *vm.HA, VM: string(vm.Need.VM), Name: vm.Need.Name, IsTied: vm.Stays != "", Refusals: map[string]hamodel.Refusal{}}
+	if vm.Need.HugePageKiB == 0 {
+		g.SizeMiB, g.NeedMiB = float64(vm.Need.Memory), float64(vm.Need.OccupiedMemory())
+	}
+
+	g.Apart = maps.Clone(g.Apart)
+	for id := range g.Apart {
+		if node, isReported := nodes[id]; isReported {
+			g.Apart[id] = node
+		}
+	}
+
+	for _, h := range hosts {
+		if refusal := refusals[h.ID]; refusal.Text != "" {
+			g.Refusals[h.HA.Node] = refusal
+		}
+		if h.isForbiddenByTags(&vm.Need, &c.policy) {
+			g.Unwanted = append(g.Unwanted, h.HA.Node)
+		}
+	}
+	return g
+}
+
+func (h *host) isForbiddenByTags(n *planner.Need, p *planner.Policy) bool {
+	return len(n.Hosts) > 0 && len(h.rules.Refusals(&planner.Need{VM: n.VM, Hosts: n.Hosts}, *p)) > 0
+}
+
+// indexHANodes returns the hosts by their names in HA.
+func indexHANodes(reports []*Sheet) map[string]planner.HostID {
+	nodes := map[string]planner.HostID{}
+	for _, s := range reports {
+		if s.HA != nil {
+			nodes[s.HA.Node] = s.ID
+		}
+	}
+	return nodes
+}
