@@ -45,6 +45,8 @@ type guest struct {
 	// failback and group are HA's.
 	failback int
 	group    string
+	// lacksAutoRebalance is the flag auto-rebalance=0 of its HA resource.
+	lacksAutoRebalance bool
 	// localDisks and devices are as the check of a migration lists them. lacksStorage has nodes.
 	localDisks            []object
 	devices, lacksStorage []string

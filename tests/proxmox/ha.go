@@ -23,6 +23,10 @@ type haManager struct {
 	roundsWithoutQuorum int
 	// fenced are the nodes that their watchdogs have reset.
 	fenced []string
+	// isDisarmed means that HA moves nothing.
+	isDisarmed bool
+	// imbalancedRounds is for how long the balancer has seen an imbalance, and rebalancings counts its migrations.
+	imbalancedRounds, rebalancings int
 }
 
 // hasQuorum gives each node and the QDevice one vote.
@@ -44,7 +48,7 @@ func (c *Cluster) runHA() {
 }
 
 func (c *Cluster) playHARound() {
-	if !c.ha.isRunning {
+	if !c.ha.isRunning || c.ha.isDisarmed {
 		return
 	}
 	if !c.hasQuorum() {
@@ -62,6 +66,8 @@ func (c *Cluster) playHARound() {
 	}
 	c.ha.accepted, c.ha.roundsWithoutQuorum = maps.Clone(c.ha.requests), 0
 	clear(c.ha.requests)
+	c.balanceLoad()
+
 	services := c.listServicesByID()
 	c.recoverServices(services)
 	for _, g := range services {
@@ -86,11 +92,15 @@ func (c *Cluster) placeService(g *guest) {
 	} else if to != g.node || g.evacuatedFrom == g.node {
 		g.evacuatedFrom = ""
 	}
-	state := "migrate"
+	c.startHAMigration(g, to, g.findMotionState())
+}
+
+// findMotionState returns the state in which HA moves a guest by itself.
+func (g *guest) findMotionState() string {
 	if g.isContainer {
-		state = "relocate"
+		return "relocate"
 	}
-	c.startHAMigration(g, to, state)
+	return "migrate"
 }
 
 func (c *Cluster) fenceNodes() {

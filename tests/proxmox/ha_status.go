@@ -26,10 +26,13 @@ func (c *Cluster) getHAStatus(r *request) (any, error) {
 		out, watchdog = append(out, fencing), "watchdog active, "
 	}
 	services := c.listServices()
-	if len(c.modes) == 0 && len(services) == 0 {
+	if len(c.modes) == 0 && len(services) == 0 && !c.ha.isDisarmed {
 		return out, nil
 	}
 	fencing["status"], fencing["armed-state"] = "armed (CRM watchdog active)", "armed"
+	if c.ha.isDisarmed {
+		fencing["status"], fencing["armed-state"] = "disarmed, resource mode: freeze (CRM watchdog released)", "disarmed"
+	}
 	out = append(out, object{"id": "master", "type": "master", "node": "h0", "status": fmt.Sprintf("h0 (%s, %s)", cmp.Or(c.modes["master"], "active"), now)})
 	for _, node := range c.nodeNames() {
 		watchdog := watchdog
@@ -53,7 +56,7 @@ func (c *Cluster) describeService(g *guest) object {
 	o := object{"id": "service:" + sid, "type": "service", "sid": sid, "node": g.node, "state": state, "crm_state": g.haState,
 		"request_state": g.requestedState(), "status": fmt.Sprintf("%s (%s, %s)", sid, g.node, state)}
 	if c.version >= 9 {
-		o["failback"] = g.failback
+		o["failback"], o["auto-rebalance"] = g.failback, toNumber(!g.lacksAutoRebalance)
 	}
 	if g.group != "" {
 		o["group"] = g.group
