@@ -41,7 +41,19 @@ func (a *Agent) listBlockers(v *vms.VM) blocker.List {
 	if dom.IsPrelaunch {
 		list = list.Add(blocker.New(blocker.Prelaunch, "a start in the paused state, as for the backup of a shut-off VM"))
 	}
+	if list.Has(blocker.Balancer) && a.isRefill(dom) {
+		balancer := a.hostInfo().Balancer
+		refill := blocker.New(blocker.Balancer, "it has arrived during the drain, and "+balancer.Name+" would only refill the host again")
+		refill.Stops |= blocker.Drain
+		list = list.Without(blocker.Balancer).Add(refill.WithRemedy(balancer.RefillRemedy))
+	}
 	return list
+}
+
+// isRefill reports whether a guest has come during this host's drain, while the platform's balancer can still send more.
+func (a *Agent) isRefill(dom *platform.Domain) bool {
+	drain, isDraining := a.commands.Draining()
+	return isDraining && dom.AppearedAt.After(drain.At) && a.hostInfo().Balancer.MayRefill()
 }
 
 // markUnconfirmed returns the VMs with a blocker for those that cannot move yet, because another

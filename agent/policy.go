@@ -47,6 +47,9 @@ func (a *Agent) policy() planner.Policy {
 	if a.hostInfo().AdviseOnly != "" {
 		p.Mode = planner.ModeAdvise
 	}
+	if balancer := a.hostInfo().Balancer; balancer != nil {
+		p.Strategy, p.OtherBalancer = planner.StrategyRelieve, balancer.Name
+	}
 	return p
 }
 

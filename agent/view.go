@@ -35,6 +35,7 @@ func (l *loop) publishView() {
 		Stateless:    l.inventory.listStateless(),
 		SpareVotes:   l.inventory.info.SpareVotes,
 		LacksArbiter: l.inventory.info.LacksArbiter,
+		Balancer:     l.inventory.info.Balancer,
 		DrainAdvice:  l.inventory.info.DrainAdvice, ListedAt: l.inventory.at, Resources: l.vms.Resources(),
 		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
 	})
@@ -223,6 +224,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if _, only := dom.HasNetworkDisks(); only { // it takes nothing of the host's disks
 		p.Disk, p.Far.Disk = predict.Forecast{}, predict.Forecast{}
 	}
+	p.IsUnderHA = dom.IsUnderHA
 	p.Alias, p.Backup = dom.Alias, (*planner.BackupCoverage)(dom.Backup)
 	if dom.IsContainer() {
 		p.Method = planner.MethodRestart

@@ -94,6 +94,18 @@ func (c *candidate) gainAtSource() CoreSeconds {
 	return CoreSeconds(c.saved.Total) + c.capacityGain + c.memoryGain + c.spaceGain
 }
 
+// haHandicap is by how much more a VM under HA must gain to go before another. Its copy begins later, cannot be
+// stopped, and lacks the state of its firewall. The share covers the noise in the demand of equal VMs.
+const haHandicap = 0.05
+
+// findHandicap lowers the rank of a migration. It is no reason against it.
+func (c *candidate) findHandicap(e *Evaluation) CoreSeconds {
+	if !slices.ContainsFunc(c.vms, func(vm *VM) bool { return vm.IsUnderHA }) {
+		return 0
+	}
+	return haHandicap * max(0, e.Net)
+}
+
 // rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
 func (r *Round) rankCandidates() []candidate {
 	groups := r.groupVMs()
@@ -127,7 +139,7 @@ func (r *Round) rankCandidates() []candidate {
 			c.Refusals = append(c.Refusals, refuse(RefuseGain, "%s", whyNoGain))
 		}
 		e.Refusals = nil
-		c.Evaluation, c.best = e, e.Net-e.Waiting
+		c.Evaluation, c.best = e, e.Net-e.Waiting-c.findHandicap(&e)
 		c.Sufficient, c.NetPerCost = e.Residual <= r.leastGain(CauseContention), float64(e.Net/e.Cost.Total)
 		if len(c.Refusals) == 0 {
 			c.best -= max(c.swapRisk, CoreSeconds(empty.Added(&c.arriving).Total))

@@ -395,7 +395,7 @@ type option struct {
 
 func (s *source) newOption(c *candidate, dst *destination) option {
 	o := option{Evaluation: s.evaluate(c, dst), c: c, dst: dst}
-	o.worth = o.Net - o.Waiting + o.Cost.placementBonus() + s.riseBonus(c)
+	o.worth = o.Net - o.Waiting + o.Cost.placementBonus() + s.riseBonus(c) - c.findHandicap(&o.Evaluation)
 	if dst.whyInvalid == "" {
 		o.worth -= s.placementPrice(c, dst)
 	}

@@ -68,3 +68,8 @@ func (s *search) describeRefusalOf(c *candidate) string {
 	}
 	return ""
 }
+
+// DescribeOtherBalancer says how the work is divided with Policy.OtherBalancer.
+func DescribeOtherBalancer(name string) string {
+	return name + " is on: headroom leaves load balancing and HA's guests to it, and relieves contention with the other guests"
+}

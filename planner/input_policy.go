@@ -32,6 +32,8 @@ type Policy struct {
 	Mode Mode `json:"mode"`
 	// Strategy says what VMs move for. Empty: StrategyRelieve.
 	Strategy Strategy `json:"strategy,omitempty"`
+	// OtherBalancer names the platform's own load balancer, if that has reduced Strategy to StrategyRelieve.
+	OtherBalancer string `json:"other_balancer,omitempty"`
 	// MovePrice says how readily VMs move: it is what any move costs, doubled for each move of
 	// the VM within 24 h. 0: DefaultMovePrice.
 	MovePrice CoreSeconds `json:"move_price_core_s,omitempty"`

@@ -177,8 +177,10 @@ type VM struct {
 	Policy  VMPolicy         `json:"policy"`
 	History MigrationHistory `json:"history"`
 	Home    Home             `json:"home,omitzero"`
-	// Alias is a further name by which rules name it, and which other guests share.
+	// Alias is a further name by which rules name it. Other guests may share it.
 	Alias string `json:"alias,omitempty"`
+	// IsUnderHA is true if an HA manager carries out its migrations. Of two equal VMs, the other one leaves.
+	IsUnderHA bool `json:"under_ha,omitempty"`
 	// Backup is nil unless its backups would end on some hosts.
 	Backup *BackupCoverage `json:"backup,omitempty"`
 	// ZoneRival names a VM on another host of this zone because of which this one has to leave the

@@ -143,7 +143,7 @@ func (r *Round) explainLostGain(c *candidate, refusals []Refusal) []Refusal {
 	}
 	whyNotBalanced = cmp.Or(r.balance.whyWaits, c.NotBalanced, whyNotBalanced)
 	if r.p.Strategy != StrategySpread {
-		whyNotBalanced = ""
+		whyNotBalanced = prefixed("load balancing is left to ", r.p.OtherBalancer)
 	}
 	return []Refusal{refuse(RefuseGain, "it would not relieve enough contention on %s%s", r.h.displayName(), prefixed(", and ", whyNotBalanced))}
 }

@@ -116,6 +116,8 @@ type Explanation struct {
 	Learned    Learned    `json:"learned"`
 	// Plan is absent unless the request named a VM, and a host has recently computed the cluster's plan.
 	Plan *PlannedVM `json:"plan,omitempty"`
+	// Note says what is left to the platform's own balancer: this VM, or else load balancing. Text has it too.
+	Note string `json:"note,omitempty"`
 }
 
 // PlannedVM is what the cluster's plan does with one VM.

@@ -16,6 +16,8 @@ type Mode struct {
 	IsLocked   bool   `json:"locked"` // agent.lock_mode
 	// Lowered is absent while the mode in effect is the one that was set.
 	Lowered *LoweredMode `json:"lowered,omitempty"`
+	// Note says what the host leaves to its platform's own balancer in every mode.
+	Note string `json:"note,omitempty"`
 	// Terraform is only in the response to a request that sets mode auto.
 	Terraform *TerraformNotice `json:"terraform,omitempty"`
 }

@@ -2313,6 +2313,9 @@ components:
         loses_failover:
           description: loses_failover says which failure the cluster would no longer tolerate. Load balancing alone never causes that.
           type: string
+        note:
+          description: note says what the plan leaves to the platform's own balancer.
+          type: string
         truncated:
           description: truncated is true if the search has reached its limit of steps or time.
           type: boolean
@@ -3265,6 +3268,9 @@ components:
           allOf:
           - $ref: '#/components/schemas/PlannedVM'
           description: plan is absent unless the request named a VM, and a host has recently computed the cluster's plan.
+        note:
+          description: 'note says what is left to the platform''s own balancer: this VM, or else load balancing. text has it too.'
+          type: string
       required:
       - decision
       - text
@@ -7383,7 +7389,7 @@ components:
           description: what is not understood; such a VM does not move
           type: string
         alias:
-          description: alias is the configured name, if other guests on the host have it too.
+          description: 'alias is a second name that rules may use: the configured one if other guests on the host have it too, or else a unique one.'
           type: string
         origins:
           additionalProperties:

@@ -43,7 +43,7 @@ type VMRules struct {
 	Name    string `json:"name"`
 	Rules   []Rule `json:"rules"`
 	Problem string `json:"problem,omitempty"` // what is not understood; such a VM does not move
-	// Alias is the configured name, if other guests on the host have it too.
+	// Alias is a second name that rules may use: the configured one if other guests on the host have it too, or else a unique one.
 	Alias string `json:"alias,omitempty"`
 	// Origins says where a manager has each rule, by the rule in words.
 	Origins map[string]string `json:"origins,omitempty"`

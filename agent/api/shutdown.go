@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"headroom/internal/finding"
-	"headroom/internal/reboot"
 )
 
 // ShutdownVerdict says whether a host may go offline now. Without obstacles it may.
@@ -88,9 +87,9 @@ func (v ShutdownVerdict) Explain() (sentences []string) {
 	return sentences
 }
 
-// withoutRunningGuests keeps the tasks, which a drain does not move.
+// withoutRunningGuests keeps the tasks and the platform's balancer, which a drain does not end.
 func (v ShutdownVerdict) withoutRunningGuests() ShutdownVerdict {
-	isGuest := func(o ShutdownObstacle) bool { return o.Cause == NeededByGuests && o.ID.Kind() != reboot.Task }
+	isGuest := func(o ShutdownObstacle) bool { return o.Cause == NeededByGuests && o.ID == "" }
 	v.Obstacles = slices.DeleteFunc(slices.Clone(v.Obstacles), isGuest)
 	return v
 }

@@ -87,10 +87,14 @@ type Domain struct {
 	IgnoredBy string
 	// Reference is how a manager's API names the VM.
 	Reference string
-	// Alias is the configured name, if Name differs from it because another guest has the same.
+	// Alias is a second name for rules: the configured one if another guest has the same, or else one that no other guest has.
 	Alias string
 	// NamesTerraform means that its tags or notes mention Terraform or OpenTofu.
 	NamesTerraform bool `json:"-"`
+	// IsUnderHA is true if the manager's HA carries out its migrations.
+	IsUnderHA bool
+	// AppearedAt is when it began to run here without a migration by headroom; zero if that was before the agent's start.
+	AppearedAt time.Time `json:"-"`
 	// Backup is nil unless the guest's backups would end on some hosts.
 	Backup *BackupCoverage
 	// Cgroup is the name of the VM's own cgroup, without those above it; "": it has libvirt's, or none.

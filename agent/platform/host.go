@@ -27,6 +27,8 @@ type HostInfo struct {
 
 	// DrainAdvice is what the operator of a drain must also do on the platform; empty: nothing.
 	DrainAdvice string
+	// Balancer is nil unless the platform moves guests by load itself.
+	Balancer *Balancer `json:"-"`
 
 	// OtherGuests are those that are not among the VMs that run.
 	OtherGuests []OtherGuest
@@ -53,6 +55,20 @@ type HostInfo struct {
 	// BalloonTarget is the share of its memory in use from which the manager inflates balloons; 0: it does not.
 	BalloonTarget float64 `json:"-"`
 }
+
+// Balancer is a platform's own load balancer. headroom leaves all load balancing to it, and the guests that it may move.
+type Balancer struct {
+	// Name is for people, such as "HA's balancer".
+	Name string
+	// RefillRemedy keeps it from sending guests to this host after a drain; empty: it would send none.
+	RefillRemedy string
+}
+
+// MayRefill reports whether the balancer may send guests to this host although it is drained. b may be nil.
+func (b *Balancer) MayRefill() bool { return b != nil && b.RefillRemedy != "" }
+
+// DescribeRefill states what MayRefill reports.
+func (b *Balancer) DescribeRefill() string { return b.Name + " may refill this host at any time" }
 
 // Node is one NUMA node of a host.
 type Node struct {

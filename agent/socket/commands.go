@@ -153,7 +153,19 @@ func (s *Source) changeDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	s.drainer.FollowRequest()
 	out := s.Drain()
 	out.Warning = s.drainer.WarnOfBackups()
+	if on {
+		out.Warning = s.addRefillWarning(out.Warning)
+	}
 	return out, nil
+}
+
+// addRefillWarning completes the warning of a drain, if the platform's balancer would undo that drain.
+func (s *Source) addRefillWarning(warning string) string {
+	balancer := s.opts.View().Balancer
+	if !balancer.MayRefill() {
+		return warning
+	}
+	return strings.TrimPrefix(warning+"; "+balancer.DescribeRefill()+": "+balancer.RefillRemedy, "; ")
 }
 
 // planDrain orders this host to be empty by a time.
@@ -163,7 +175,7 @@ func (s *Source) planDrain(request orders.Drain, r api.DrainRequest) (api.Drain,
 	}
 	out, text := s.Drain(), s.opts.Name+" is scheduled to be empty by "+request.At.UTC().Format(time.RFC3339)
 	if s.drainer != nil {
-		out.Warning = s.drainer.WarnOfRequest(r)
+		out.Warning = s.addRefillWarning(s.drainer.WarnOfRequest(r))
 	}
 	if out.Warning != "" {
 		text += "; " + out.Warning
@@ -193,6 +205,9 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 	plan, err := s.drainer.PreviewDrain(ctx, r)
 	plan.Shutdown = verdict
 	plan.Terraform = s.findTerraformNotice()
+	if warning := s.addRefillWarning(""); warning != "" && verdict == nil {
+		plan.Notes = append(plan.Notes, "Warning: "+warning+".")
+	}
 	plan.Quorum = s.checkQuorum(isConfirmed)
 	if len(plan.Repair) > 0 && s.opts.Advisor != nil {
 		s.opts.Advisor.RememberRepair(plan.Repair)

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/records"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -35,10 +36,26 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 	} else if text := d.Decision.ExplainVM(vm.ID, s.opts.Policy()); isHere && text != "" {
 		out.Text = slices.Insert(out.Text, 0, "About "+vm.Name+": "+text+".")
 	}
+	out.Note = s.explainBalancer(&vm)
+	if out.Note != "" {
+		out.Text = append(out.Text, out.Note)
+	}
 	if isHere && vm.Policy.Pin != "" {
 		out.Text = slices.Insert(out.Text, 0, "Rule: "+vm.Name+" is pinned ("+vm.Policy.Pin+"); see `headroom rules`.")
 	}
 	return out, nil
+}
+
+// explainBalancer says what the platform's own balancer means for a VM; empty: there is none.
+func (s *Source) explainBalancer(vm *planner.VM) string {
+	name := s.opts.Policy().OtherBalancer
+	switch {
+	case name == "":
+		return ""
+	case vm.ListBlockers().Has(blocker.Balancer):
+		return "headroom does not migrate " + vm.Name + " by itself: " + blocker.BalancerText + "."
+	}
+	return planner.DescribeOtherBalancer(name) + "."
 }
 
 // newExplanation tells a decision with what is known of it since. vm is the VM that the

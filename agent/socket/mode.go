@@ -10,7 +10,13 @@ import (
 // Mode returns the mode of this host.
 func (s *Source) Mode() api.Mode {
 	configured := s.opts.Config().Agent
-	return api.Mode{Mode: string(s.opts.Policy().Mode), Configured: configured.Mode, IsLocked: configured.LocksMode, Lowered: s.findLoweredMode()}
+	policy := s.opts.Policy()
+
+	mode := api.Mode{Mode: string(policy.Mode), Configured: configured.Mode, IsLocked: configured.LocksMode, Lowered: s.findLoweredMode()}
+	if policy.OtherBalancer != "" {
+		mode.Note = planner.DescribeOtherBalancer(policy.OtherBalancer)
+	}
+	return mode
 }
 
 func (s *Source) findLoweredMode() *api.LoweredMode {

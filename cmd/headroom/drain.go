@@ -76,7 +76,8 @@ you can know whether that matters, the refusal has an ID for --accept. --dry-run
 
 Some guests can only be moved by the maintenance mode of an HA manager, because of its own
 rules. With --leave-to-ha, --wait and --dry-run succeed if only those are left, and the hosts
-that HA will choose can take them. Then enable that mode, and run the drain with --wait again.`
+that HA will choose can take them. Then enable that mode, and run the drain with --wait again.
+The same steps are needed while HA's balancer could refill the host.`
 
 func (c *drainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -143,6 +144,9 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	c.handover = handoverCheck{client: c.useClient(), request: c.request}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context(), log, cmd.Flags().Changed("timeout"))
+	}
+	if err == nil && c.wait && !c.leavesToHA && c.mayBeRefilled(&d) {
+		d, err = c.awaitMaintenanceMode(cmd.Context(), log, d)
 	}
 	if err == nil && c.wait && r.DeleteSource {
 		c.reportDeletions(cmd.Context(), "")

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/finding"
 	"headroom/internal/reboot"
 	"headroom/internal/rebootcheck"
 	"headroom/internal/rolling"
@@ -54,7 +56,12 @@ func (c *drainCmd) pauseForTasks(ctx context.Context, log *drainLog, state *api.
 
 // checkReboot fails if an obstacle forbids the reboot of the emptied host. What the agent has no means to check does not fail.
 func (c *drainCmd) checkReboot(state *api.Drain) error {
-	verdict := rebootcheck.JudgeWith(state, c.overrides)
+	overrides := c.overrides
+	if c.leavesToHA { // HA's maintenance mode is the next step, and ends that obstacle
+		overrides.Accepted = append(slices.Clip(overrides.Accepted), finding.NewID(reboot.Balancer, ""))
+	}
+
+	verdict := rebootcheck.JudgeWith(state, overrides)
 	writeNotes(c.errOut, verdict.Warnings)
 	if len(verdict.Refusals) > 0 {
 		return fmt.Errorf("%w: %s", api.ErrConflict, verdict.Describe(c.findTarget().String()))

@@ -114,6 +114,10 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 func summariseExplanation(x *api.Explanation, pin string) []string {
 	d := &x.Decision
 	footer := []string{"", "Decision: " + d.ID + " at " + display.Time(d.LastAt) + "; --verbose shows its figures."}
+	if x.Note != "" {
+		footer = slices.Insert(footer, 0, x.Note)
+	}
+
 	var lines []string
 	isAboutOther := x.VM != "" && x.VM != d.VMName && x.VM != d.VM
 	i := slices.IndexFunc(d.Considered, func(o api.Considered) bool { return o.VM == x.VM && o.Host == "" && o.Kind != "" })

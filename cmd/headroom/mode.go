@@ -72,6 +72,9 @@ func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
 	if m.Lowered != nil {
 		cli.WriteRow(w, "It was set to "+m.Lowered.Set+", but "+m.Lowered.Cause+".")
 	}
+	if m.Note != "" {
+		cli.WriteRow(w, m.Note+".")
+	}
 	if c.remoteAccess == nil {
 		cli.WriteRow(w, "To set the mode of all hosts, use an operator certificate.")
 	}
@@ -99,6 +102,11 @@ func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
 		if m.Lowered != nil {
 			cli.WriteRow(w, "The mode of "+r.Host+" is "+display.DescribeMode(m.Mode, m.Lowered)+".")
 		}
+	}
+
+	noted := slices.IndexFunc(results, func(r hostResult[api.Mode]) bool { return r.Result != nil && r.Result.Note != "" })
+	if noted >= 0 { // it is the same on all hosts
+		cli.WriteRow(w, results[noted].Result.Note+".")
 	}
 	writeTerraformAdvice(w, notices...)
 }

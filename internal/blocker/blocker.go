@@ -76,8 +76,7 @@ func (b Blocker) PreventsFailover() bool { return b.Stops&Failover != 0 }
 
 // IsPassing reports whether the blocker ends by itself.
 func (b Blocker) IsPassing() bool {
-	field := b.Code.findRow().field
-	return field == fieldBusy || field == fieldHeld
+	return b.Code.findRow().field == fieldBusy || b.Code == Held
 }
 
 // IsBrief reports whether it ends within seconds.
@@ -104,6 +103,8 @@ func (b Blocker) Describe() string {
 		return "waits until this ends: " + b.String()
 	case b.Code == NoGuard:
 		return b.String()
+	case b.Code == Balancer:
+		return "is left to HA: " + b.String()
 	}
 	return "cannot be migrated: " + b.String()
 }

@@ -21,6 +21,7 @@ var expectations = map[Code]struct{ stops, lets, lasts string }{
 	Container:     {"manual drain return follow optional", "failover", lasting},
 	NoGuard:       {"drain return follow optional", "manual failover", lasting},
 	AdviseOnly:    {"manual drain return", "follow optional failover", lasting},
+	Balancer:      {"optional", "manual drain return follow failover", lasting},
 	NoFailover:    {"failover", "manual drain return follow optional", lasting},
 	Job:           {"manual drain return follow optional", "failover", passing},
 	StorageOutage: {"manual drain return follow optional", "failover", passing},

@@ -25,11 +25,15 @@ const (
 	Planned       Code = "planned"        // an earlier step of a plan migrates it; only plans have this code
 	AdviseOnly    Code = "advise_only"    // headroom lacks the privilege; the planner's migrations become advice
 	Held          Code = "held"           // the platform gives a reason to put optional migrations off
+	Balancer      Code = "balancer"       // the platform's own balancer may move it, and would undo the planner's migrations
 	NoFailover    Code = "no_failover"    // it can migrate, but could not be restarted elsewhere
 )
 
 // MonitorText is the text of a Monitor blocker.
 const MonitorText = "monitor command"
+
+// BalancerText is the text of a Balancer blocker, by which a peer recognises it.
+const BalancerText = "HA's balancer decides where it runs"
 
 // field is the released field that shows a blocker: see Released. Lists are sorted by it.
 type field uint8
@@ -60,6 +64,7 @@ type codeRow struct {
 const (
 	unlessManual = AnyMigration &^ Manual
 	waitRemedy   = "wait until that has ended"
+	manualRemedy = "`headroom migrate` and drains still move it"
 )
 
 var codeTable = map[Code]*codeRow{
@@ -82,7 +87,8 @@ var codeTable = map[Code]*codeRow{
 	CopyMemory:    {stops: AnyMigration, field: fieldBusy, isFoundByAgent: true, remedy: waitRemedy},
 	Planned:       {stops: AnyMigration, field: fieldBusy, remedy: waitRemedy},
 	AdviseOnly:    {stops: Manual | Drain | Return, field: fieldAdviseOnly},
-	Held:          {stops: Optional, field: fieldHeld, remedy: "`headroom migrate` and drains still move it"},
+	Held:          {stops: Optional, field: fieldHeld, remedy: manualRemedy},
+	Balancer:      {stops: Optional, field: fieldHeld, rank: -1, remedy: manualRemedy},
 	NoFailover:    {stops: Failover, field: fieldFailover},
 }
 

@@ -80,6 +80,9 @@ func (r *Released) toBlocker(f field) Blocker {
 		code, text = AdviseOnly, r.AdviseOnly
 	case fieldHeld:
 		code, text = Held, r.Held
+		if text == BalancerText {
+			code = Balancer
+		}
 	case fieldFailover:
 		code, text = NoFailover, r.FailoverBlocker
 	}

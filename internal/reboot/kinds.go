@@ -14,6 +14,9 @@ const (
 	// Task has the task's ID as its subject, or none if the tasks cannot be listed.
 	Task finding.Kind = "task"
 
+	// Balancer is the platform's own, which may send guests to the drained host.
+	Balancer finding.Kind = "balancer"
+
 	Quorum       finding.Kind = "quorum"
 	QuorumOutage finding.Kind = "quorum-outage"
 
@@ -35,7 +38,7 @@ const (
 
 var (
 	kindsWithSubject = []finding.Kind{Export, Server, CephPool, CephFileSystem, CephOutage, CephDown}
-	otherKinds       = []finding.Kind{Task, Quorum, QuorumOutage, CephMonitors, CephUnanswered, CephRecovery}
+	otherKinds       = []finding.Kind{Task, Balancer, Quorum, QuorumOutage, CephMonitors, CephUnanswered, CephRecovery}
 )
 
 // ParseID refuses an ID that no verdict can have.

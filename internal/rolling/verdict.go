@@ -70,6 +70,9 @@ func (c *Conductor) listWarnings(plan *api.DrainPlan) (warnings []string) {
 		if c.isHarmless(o) || o.ID.Kind() == reboot.Task {
 			warnings = append(warnings, o.Text)
 		}
+		if o.ID.Kind() == reboot.Balancer && c.Before != nil {
+			warnings = append(warnings, o.Text+", so --before must enable HA's maintenance mode")
+		}
 	}
 	for _, sentence := range plan.WarnOfMemory() {
 		warnings = append(warnings, strings.TrimSuffix(sentence, "."))
@@ -82,7 +85,17 @@ func (c *Conductor) checkBeforeDrain(ctx context.Context, h *HostRecord, plan *a
 	if plan.Shutdown == nil {
 		return refuseReboot(h, c.checkOlderAgent(ctx, h, plan.Quorum))
 	}
-	return refuseReboot(h, c.enforceVerdict(plan.Shutdown.Without(api.NeededByGuests)))
+	return refuseReboot(h, cmp.Or(c.enforceVerdict(plan.Shutdown.Without(api.NeededByGuests)), c.checkBalancer(plan.Shutdown)))
+}
+
+// checkBalancer fails if the run has no command that could close the host to the platform's own balancer.
+func (c *Conductor) checkBalancer(verdict *api.ShutdownVerdict) error {
+	for _, o := range verdict.Obstacles {
+		if o.ID.Kind() == reboot.Balancer && c.Before == nil && !c.listOverrides().Covers(o) {
+			return errors.New(o.Text + ": enable HA's maintenance mode with --before, and disable it with --after")
+		}
+	}
+	return nil
 }
 
 // checkBeforeUpdate is the last check before the command that may reboot the host.

@@ -82,6 +82,8 @@
     uses_ha: "{{ headroom_ha_maintenance | bool and ha.stdout is search('^service ', multiline=true) }}"
     drain_plan: "{{ dry_run.stdout | from_json }}"
     leaves_to_ha: "{{ uses_ha | bool and 'ha' in drain_plan }}"
+    drain_obstacles: "{{ drain_plan.get('shutdown', {}).get('obstacles', []) | selectattr('id', 'defined') | map(attribute='id') | list }}"
+    closes_to_balancer: "{{ uses_ha | bool and 'balancer' in drain_obstacles }}"
     # The drain would fail at an obstacle for which later tasks wait. Older releases lack these flags.
     drain_overrides: "{{ ['--ignore-quorum', '--ignore-storage'] if 'shutdown' in drain_plan else [] }}"
     drain_command: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + drain_overrides + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
@@ -140,7 +142,7 @@
 
     - name: Move the VMs away
       ansible.builtin.command:
-        argv: "{{ drain_command + (['--leave-to-ha'] if leaves_to_ha | bool else []) }}"
+        argv: "{{ drain_command + (['--leave-to-ha'] if leaves_to_ha | bool or closes_to_balancer | bool else []) }}"
 
     - name: Leave the rest to HA
       when: uses_ha | bool and not ansible_check_mode

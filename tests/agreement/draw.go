@@ -32,6 +32,9 @@ func Draw(seed uint64) Site {
 			d.addChoice(kind)
 		}
 	}
+	if d.Platform == Proxmox && seed%2 == 0 && !d.HasChoice(Rolling) { // that run has no --before to close a host to it
+		d.addChoice(Balancer)
+	}
 	return d.Site
 }
 
@@ -126,7 +129,7 @@ func (d *drawer) drawFaults(seed uint64) {
 func (d *drawer) addFault(kind FaultKind) {
 	host := 1 + d.random.IntN(len(d.Hosts)-1)
 	fault := Fault{Kind: kind, Host: d.Hosts[host]}
-	needsAuto := []FaultKind{NoMigrateRight, RivalBalancer}
+	needsAuto := []FaultKind{NoMigrateRight, HADisarmed}
 
 	switch {
 	case kind == GuestHung || kind == GuestUnreadable || kind == GuestUnsampled:

@@ -22,7 +22,7 @@ func TestHundredSitesCoverAllKinds(t *testing.T) {
 		}
 	}
 
-	wanted := []string{}
+	wanted := []string{fmt.Sprint(Proxmox, Balancer, true), fmt.Sprint(Proxmox, Balancer, false)}
 	for platform, faults := range faultsByPlatform {
 		for _, kind := range faults {
 			wanted = append(wanted, fmt.Sprint(platform, kind))

@@ -65,9 +65,11 @@ const (
 	QuietHours ChoiceKind = "quiet hours"
 	Cordon     ChoiceKind = "cordon"
 	Rolling    ChoiceKind = "rolling maintenance"
+	// Balancer is the platform's own, which only Proxmox has.
+	Balancer ChoiceKind = "HA's balancer"
 )
 
-// ChoiceKinds has all kinds.
+// ChoiceKinds has the kinds that all platforms have.
 var ChoiceKinds = []ChoiceKind{Young, Pause, QuietHours, Cordon, Rolling}
 
 // Choice is a state that must raise no warning. Only a Cordon has a Host.
@@ -94,7 +96,7 @@ const (
 	Overload        FaultKind = "overload"
 	NoMigrateRight  FaultKind = "token has lost VM.Migrate"
 	NoAuditRight    FaultKind = "token has lost VM.Audit"
-	RivalBalancer   FaultKind = "HA's balancer lowers the mode"
+	HADisarmed      FaultKind = "disarmed HA lowers the mode"
 	CephDegraded    FaultKind = "degraded Ceph"
 )
 
@@ -102,7 +104,7 @@ var (
 	commonFaults     = []FaultKind{AgentDead, HostCutOff, HostLate, HistoryLate, PlatformDown, SamplerDenied, GuestUnsampled, GuestHung, StorageHung, Overload}
 	faultsByPlatform = map[Platform][]FaultKind{
 		Libvirt: append(slices.Clone(commonFaults), GuestUnreadable),
-		Proxmox: append(slices.Clone(commonFaults), NoMigrateRight, NoAuditRight, RivalBalancer, CephDegraded),
+		Proxmox: append(slices.Clone(commonFaults), NoMigrateRight, NoAuditRight, HADisarmed, CephDegraded),
 	}
 	// FaultKinds has all kinds.
 	FaultKinds = slices.Concat(faultsByPlatform[Libvirt], faultsByPlatform[Proxmox][len(commonFaults):])

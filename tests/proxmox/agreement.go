@@ -25,6 +25,7 @@ func PlayAgreement(t *testing.T, site *agreement.Site, console agreement.Console
 		s.buildSite(spec)
 		s.change(func() {
 			s.isTidy = site.IsHealthy() // a report names an inactive storage as a risk
+			s.rebalances = site.HasChoice(agreement.Balancer)
 			for _, guest := range site.Guests {
 				applyTraitAndRules(c.findGuest(guest.Name), guest)
 			}
@@ -138,8 +139,8 @@ func (c *agreementCluster) changePlatform(fault agreement.Fault) {
 		revoke("VM.Migrate")
 	case agreement.NoAuditRight:
 		revoke("VM.Audit")
-	case agreement.RivalBalancer:
-		c.rebalances = true
+	case agreement.HADisarmed:
+		c.ha.isDisarmed = true
 	case agreement.CephDegraded:
 		c.ceph = cephDegraded
 	case agreement.GuestHung:

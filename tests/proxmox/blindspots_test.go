@@ -26,8 +26,9 @@ func TestLameAgentIsAProblemWithinFiveMinutes(t *testing.T) {
 		"VM.Migrate is lost":           {"auto", revoke("VM.Migrate"), "privilege_lost", "VM.Migrate"},
 		"VM.Migrate is lost in advise": {"advise", revoke("VM.Migrate"), "privilege_lost", ""},
 		"VM.Audit is lost":             {"advise", revoke("VM.Audit"), "guests_unmeasured", ""},
-		"HA's balancer is on":          {"auto", func(s *simulation) { s.rebalances = true }, "mode_lowered", "rebalances"},
-		"HA's balancer in advise":      {"advise", func(s *simulation) { s.rebalances = true }, "", ""},
+		"HA's balancer is on":          {"auto", func(s *simulation) { s.rebalances = true }, "", ""},
+		"HA is disarmed":               {"auto", func(s *simulation) { s.ha.isDisarmed = true }, "mode_lowered", "disarmed"},
+		"HA is disarmed in advise":     {"advise", func(s *simulation) { s.ha.isDisarmed = true }, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, equalNodes[:2], func(s *simulation) {

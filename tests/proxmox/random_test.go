@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"testing"
+
+	"headroom/tests/require"
 )
 
 var (
@@ -27,6 +29,26 @@ func TestRandomClusters(t *testing.T) {
 				t.Errorf("%s in %s: %s", f.Fault, f.Activity, f.Text)
 			}
 			t.Logf("migrations: %v; failed nodes: %v", j.Migrations, j.Recoveries)
+		})
+	}
+}
+
+// TestRandomBalancers plays the same clusters beside HA's balancer.
+func TestRandomBalancers(t *testing.T) {
+	require.Time(t)
+
+	trace := io.Discard
+	if *traces {
+		trace = os.Stdout
+	}
+
+	for seed := *firstSeed; seed < *firstSeed+*clusters; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			result := PlayBalancer(t, seed, trace)
+			t.Logf("%+v", result)
+			if len(result.PingPongs)+len(result.IgnoredExclusions) > 0 || result.HasOverload != result.IsRelieved {
+				t.Error("headroom has fought the balancer, ignored an exclusion or left an overload")
+			}
 		})
 	}
 }

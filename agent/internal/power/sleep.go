@@ -83,6 +83,8 @@ func (s *Service) whyNotByItself(isAuto bool) string {
 		return whyNotAllowed
 	case s.opts.Book.load().WakeTest == nil:
 		return whyNoWakeTest
+	case s.opts.Policy().OtherBalancer != "":
+		return s.opts.Policy().OtherBalancer + " is on, and would undo the packing"
 	case s.opts.Policy().Strategy != planner.StrategyPack:
 		return `planner.strategy is not "pack"`
 	}

@@ -22,6 +22,10 @@ func describePlan(result *clusterplan.Plan, replies snapshotReplies) api.Cluster
 	}
 	plan.ID = api.PlanID(plan.ListMoves())
 	for _, s := range replies.ListAnswers() {
+		if name := s.Policy.OtherBalancer; name != "" {
+			plan.Note = planner.DescribeOtherBalancer(hostcall.CleanText(name, hostcall.MaxName))
+		}
+
 		last := result.Stays[s.Host.ID]
 		note := describeObstacle(s, last)
 		hasStep := slices.ContainsFunc(result.Steps, func(step clusterplan.Step) bool { return step.From == s.Host.ID || step.To == s.Host.ID })

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"headroom/agent/platform"
+	"headroom/planner"
 	"headroom/planner/hostname"
 )
 
@@ -26,6 +27,9 @@ func Diagnose(ctx context.Context, m Manager, name string) []platform.Finding {
 	}
 	if info.AdviseOnly != "" && info.AdviseOnly != info.Maintenance { // a drain works during maintenance
 		warn("manager", "headroom only advises: "+info.AdviseOnly, "")
+	}
+	if info.Balancer != nil {
+		out = append(out, platform.Finding{Check: "manager", Grade: platform.GradeOK, What: planner.DescribeOtherBalancer(info.Balancer.Name)})
 	}
 	if !hostname.Same(name, info.Node) {
 		warn("name", fmt.Sprintf("the manager calls this host %s, and headroom %s: rules about it would not match", info.Node, name),

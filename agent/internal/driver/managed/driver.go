@@ -150,13 +150,15 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.adoptFormerID(&dom)
-		d.completeDomain(&dom)
+		d.completeDomain(&dom, d.seen[planner.VMID(dom.ID)])
 	}
 	return dom, ok, err
 }
 
 // completeDomain adds what a manager does not know. The caller holds d.mu.
-func (d *Driver) completeDomain(dom *platform.Domain) {
+func (d *Driver) completeDomain(dom *platform.Domain, s sighting) {
+	dom.AppearedAt = s.appeared
+
 	// A host of the first release knows no platforms, and refuses a machine type that it lacks.
 	dom.MachineType = d.Traits().Name
 	if dom.IsContainer() {

@@ -28,8 +28,10 @@ type sighting struct {
 	name, reference string
 	method          planner.Method
 	isTransient     bool
-	// appeared is when it came without a lease; zero if it did not, or once its last host is known.
+	// appeared is when it came without a lease; zero if it did not.
 	appeared time.Time
+	// isWelcomed is true once its last host is known.
+	isWelcomed bool
 }
 
 // Domains lists the VMs, and compares them with the last list: that shows what has come and gone.
@@ -64,7 +66,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 			}
 			seen[vm] = s
 		}
-		d.completeDomain(dom)
+		d.completeDomain(dom, s)
 	}
 	for vm, s := range d.seen {
 		switch _, isHere := seen[vm]; {
@@ -180,10 +182,10 @@ func (d *Driver) handOverHistory(ctx context.Context, s sighting, place *Place) 
 // welcomeVM answers kindMoved. Of a VM that has just appeared, it believes one host. The caller holds d.mu.
 func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
 	s := d.seen[moved.VM]
-	if time.Since(s.appeared) > welcomeTime {
+	if s.isWelcomed || time.Since(s.appeared) > welcomeTime {
 		return newRefusal(negotiate.RefusedIncomplete, "the VM has not just come to this host")
 	}
-	s.appeared = time.Time{}
+	s.isWelcomed = true
 	d.seen[moved.VM] = s
 	r := d.records[moved.VM]
 	if moved.IsEvacuation { // nobody has chosen this host for the VM

@@ -25,6 +25,8 @@ type cluster struct {
 	hasQuorum  bool
 	online     map[string]bool // by node
 	ha         highAvailability
+	// hasBalancer is true while HA moves its guests by load.
+	hasBalancer bool
 	// replicas has the nodes to which the disks of a guest are replicated, by vmid.
 	replicas map[string][]string
 	// resources are the guests of all nodes, by vmid.
@@ -128,8 +130,22 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 		if c.resources, err = m.readResources(ctx); err != nil {
 			return c, err
 		}
+
+		o, _ := m.readOptions(ctx, &c) // HostInfo reports the error, and nothing is planned then
+		c.hasBalancer = o.isRebalancing()
+
 		c.ha, err = m.readHA(ctx)
 		return c, err
+	})
+}
+
+func (m *Manager) readOptions(ctx context.Context, c *cluster) (options, error) {
+	return m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) {
+		o, err := getFromAPI[options](ctx, m, "/cluster/options")
+		if !m.isRemote() {
+			o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
+		}
+		return o, err
 	})
 }
 
@@ -168,25 +184,13 @@ func (c *cluster) platformName() string {
 	return "Proxmox VE cluster " + c.name
 }
 
-// isRebalancing reports whether HA moves guests by load.
-func (o options) isRebalancing() bool {
-	value := findOption(o.CRS, "ha-auto-rebalance")
-	return value == "1" || value == "true"
-}
-
 // HostInfo describes this node.
 func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
 		return platform.HostInfo{}, err
 	}
-	o, err := m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) {
-		o, err := getFromAPI[options](ctx, m, "/cluster/options")
-		if !m.isRemote() {
-			o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
-		}
-		return o, err
-	})
+	o, err := m.readOptions(ctx, &c)
 	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: m.host.CPU.Model, CopySpeed: o.copySpeed, CopyLimit: o.copyLimit()}
 	if err == nil {
 		info.OtherGuests, err = m.listOtherGuests(&c)
@@ -204,7 +208,10 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.WhyStaysOn = cmp.Or(m.remote.whyStaysOn, info.WhyStaysOn)
 	}
 	info.BalloonTarget = m.readBalloonTarget(ctx, c.node)
-	info.DrainAdvice = c.ha.adviseDrain(c.node)
+	info.Balancer = c.describeBalancer()
+	if !info.Balancer.MayRefill() { // else the verdict has the remedy
+		info.DrainAdvice = c.ha.adviseDrain(c.node)
+	}
 	info.LostPrivileges = m.listLostPrivileges(ctx)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
@@ -212,8 +219,6 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	switch {
 	case c.name == "":
 		info.AdviseOnly = "this node is in no cluster of Proxmox VE"
-	case o.isRebalancing():
-		info.AdviseOnly = "Proxmox VE rebalances its guests itself; to let headroom do it, switch ha-auto-rebalance off in the datacenter's options"
 	case c.ha.isDisarmed:
 		info.AdviseOnly = "HA is disarmed, and might move VMs back when it is armed again"
 	case m.onlyReads():

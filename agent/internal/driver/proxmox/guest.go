@@ -188,16 +188,23 @@ func nameGuests(guests []guest) map[string]string {
 	}
 	names := make(map[string]string, len(guests))
 	for i := range guests {
-		switch g := &guests[i]; {
-		case g.Name == "" || g.Name == "VM "+g.VMID:
-			names[string(g.VMID)] = "vm-" + string(g.VMID)
-		case count[g.Name] > 1:
-			names[string(g.VMID)] = string(g.Name + "-" + g.VMID)
-		default:
-			names[string(g.VMID)] = string(g.Name)
+		g := &guests[i]
+		names[string(g.VMID)] = string(g.Name)
+		if isUnnamed(g.Name, g.VMID) || count[g.Name] > 1 {
+			names[string(g.VMID)] = nameWithID(g.Name, g.VMID)
 		}
 	}
 	return names
+}
+
+func isUnnamed(name, vmid word) bool { return name == "" || name == "VM "+vmid }
+
+// nameWithID returns a name such as "db-101", which tells a guest from its namesakes.
+func nameWithID(name, vmid word) string {
+	if isUnnamed(name, vmid) {
+		name = "vm"
+	}
+	return string(name + "-" + vmid)
 }
 
 // addAlias lets rules name a guest by its configured name, if nameGuests has added the vmid to that.
@@ -212,6 +219,7 @@ func (m *Manager) ForgetDomains() {
 	m.containers.Forget()
 	m.list.Forget()
 	m.cluster.Forget()
+	m.options.Forget()
 	m.voters.Forget()
 	m.protection.forget()
 }

@@ -48,6 +48,8 @@ type service struct {
 	Armed    string  `json:"armed-state"`
 	Group    word    `json:"group"`
 	Failback *number `json:"failback"`
+
+	AutoRebalance *number `json:"auto-rebalance"`
 }
 
 func (s *service) isMoving() bool { return s.CRMState == "migrate" || s.CRMState == "relocate" }

@@ -24,8 +24,11 @@ func (c *cluster) applyProxLB(dom *platform.Domain, g *guest, written map[string
 		case strings.HasPrefix(tag, "plb_anti_affinity"), strings.HasPrefix(tag, "plb_exclude_"):
 			written[origin] = []api.Rule{c.translateAntiAffinity(g, tag)}
 		case strings.HasPrefix(tag, "plb_affinity"), strings.HasPrefix(tag, "plb_include_"):
-			for _, name := range c.listOthersWithTag(g, tag) {
-				written[origin] = append(written[origin], api.Rule{Kind: "affinity", Level: "must", Value: name})
+			if unique := nameWithID(g.Name, g.VMID); unique != dom.Name {
+				dom.Alias = unique
+			}
+			for _, other := range c.listOthersWithTag(g, tag) {
+				written[origin] = append(written[origin], api.Rule{Kind: "affinity", Level: "must", Value: c.nameUniquely(&other)})
 			}
 		}
 	}
@@ -49,22 +52,31 @@ func (c *cluster) translateAntiAffinity(g *guest, tag string) api.Rule {
 	return rule
 }
 
-// listOthersWithTag returns the names of the other running guests in a group.
-func (c *cluster) listOthersWithTag(g *guest, tag string) (names []string) {
+// listOthersWithTag returns the other running guests in a group.
+func (c *cluster) listOthersWithTag(g *guest, tag string) (others []resource) {
 	for vmid, other := range c.resources {
 		if vmid == g.VMID || other.Status == "stopped" || !strings.Contains(string(other.Tags), tag) {
 			continue
 		}
-		if !slices.Contains(splitTags(string(other.Tags)), tag) {
-			continue
+		if slices.Contains(splitTags(string(other.Tags)), tag) {
+			others = append(others, other)
 		}
-
-		if other.Name == "VM "+vmid {
-			other.Name = ""
-		}
-		names = append(names, string(cmp.Or(other.Name, "vm-"+vmid)))
 	}
 
-	slices.Sort(names)
-	return names
+	slices.SortFunc(others, func(a, b resource) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.VMID, b.VMID)) })
+	return others
+}
+
+// nameUniquely returns a name that matches only this guest in a rule. It has the vmid if any guest of the cluster is a namesake.
+func (c *cluster) nameUniquely(r *resource) string {
+	if isUnnamed(r.Name, r.VMID) {
+		return nameWithID(r.Name, r.VMID)
+	}
+
+	for vmid, other := range c.resources {
+		if vmid != r.VMID && strings.EqualFold(string(other.Name), string(r.Name)) {
+			return nameWithID(r.Name, r.VMID)
+		}
+	}
+	return string(r.Name)
 }

@@ -59,7 +59,10 @@ func TestPerlsValuesAreRead(t *testing.T) {
 		g != (guest{VMID: "100", Name: "2024", PID: 77, CPUs: 1}) {
 		t.Errorf("%+v, %v", g, err)
 	}
-	for crs, want := range map[string]bool{``: false, `{"ha":"static"}`: false, `{"ha-auto-rebalance":"1"}`: true, `"ha=dynamic,ha-auto-rebalance=1"`: true} {
+	for crs, want := range map[string]bool{
+		``: false, `{"ha":"static"}`: false, `{"ha-auto-rebalance":"1"}`: false,
+		`{"ha":"static","ha-auto-rebalance":"1"}`: true, `"ha=dynamic,ha-auto-rebalance=1"`: true,
+	} {
 		if got := (options{CRS: json.RawMessage(crs)}).isRebalancing(); got != want {
 			t.Errorf("%s: %v", crs, got)
 		}

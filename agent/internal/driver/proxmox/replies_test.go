@@ -60,8 +60,8 @@ func readHostInfo(path string) reader {
 		c, _ := m.cluster.Last()
 		o, _ := m.options.Last()
 		s := c.ha.services["vm:100"]
-		return fmt.Sprintf("%v; master %v, closed %v, moving %v; network %v, limit %.0f; %s%s",
-			err, c.ha.hasMaster, c.ha.closed, s.isMoving(), o.copyNetwork(c.address), info.CopyLimit, info.Unready, info.AdviseOnly)
+		return fmt.Sprintf("%v; master %v, closed %v, moving %v; network %v, limit %.0f; %s%s; balancer %t",
+			err, c.ha.hasMaster, c.ha.closed, s.isMoving(), o.copyNetwork(c.address), info.CopyLimit, info.Unready, info.AdviseOnly, info.Balancer != nil)
 	}
 }
 
@@ -169,7 +169,7 @@ var meanings = map[string]struct {
 	"ha-status-migrate.json":         {readHostInfo("ha"), "<nil>; master true, closed map[], moving true"},
 	"ha-status-unused.json":          {readHostInfo("ha"), "<nil>; master false, closed map[], moving false"},
 	"options-bwlimit-migration.json": {readHostInfo("options"), "network 127.0.0.0/8, limit 52428800"},
-	"options-rebalance.json":         {readHostInfo("options"), "limit 52428800; Proxmox VE rebalances"},
+	"options-rebalance.json":         {readHostInfo("options"), "limit 52428800; ; balancer true"},
 	"ha-rules.json":                  {readRules, "HA rule keep keeps it on pve1"},
 	"ha-rules-resource.json":         {readRules, "HA keeps it together with vm:102"},
 

@@ -24,6 +24,7 @@ func (c *cluster) applyRules(dom *platform.Domain, g *guest) {
 	c.applyProxLB(dom, g, written)
 	c.applyHA(dom, written)
 	managed.ReadRules(dom, written)
+	c.applyBalancer(dom)
 }
 
 func splitTags(tags string) []string {

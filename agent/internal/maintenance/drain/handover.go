@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/thishost/view"
 	"headroom/internal/blocker"
+	"headroom/planner"
 	"headroom/planner/room"
 )
 
@@ -20,7 +22,24 @@ func (s *Drainer) readEvacuation(ctx context.Context) (*room.Evacuation, error) 
 	if err != nil {
 		return nil, fmt.Errorf("read the state of HA: %w", err)
 	}
+	if evacuation != nil {
+		holdRefills(evacuation, new(s.opts.View.Host()))
+	}
 	return evacuation, nil
+}
+
+// holdRefills leaves the guests to HA's maintenance mode that its balancer has sent here during the drain.
+func holdRefills(evacuation *room.Evacuation, h *planner.Host) {
+	for i := range evacuation.Guests {
+		e := &evacuation.Guests[i]
+		vm := view.FindVM(h, e.VM)
+		if vm == nil {
+			continue
+		}
+
+		refill, _ := vm.FindBlockers(blocker.Drain).Find(blocker.Balancer)
+		e.Hold = cmp.Or(e.Hold, refill.Text)
+	}
 }
 
 // whyStaysWithoutHold returns what else than HA's own rule keeps a guest here.
@@ -34,7 +53,7 @@ func (d *ownDrain) whyStaysWithoutHold(e *room.Evacuee) (lasting, passing string
 	}
 	vm := *found
 	if e.Hold != "" {
-		vm.SetBlockers(vm.ListBlockers().Without(blocker.HARule))
+		vm.SetBlockers(vm.ListBlockers().Without(blocker.HARule, blocker.Balancer))
 	}
 	return splitRefusals(d.check.WhyStays(&vm))
 }

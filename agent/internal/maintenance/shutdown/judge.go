@@ -66,7 +66,7 @@ func (j *Judge) JudgeReboot(ctx context.Context, refreshView func() bool) api.Sh
 	isConfirmed := refreshView()
 	votes := j.judgeQuorum(ctx, isConfirmed)
 
-	obstacles := slices.Concat(j.judgeGuests(isConfirmed), tasks.listObstacles(len(votes) > 0), votes, verdict.Obstacles)
+	obstacles := slices.Concat(j.judgeGuests(isConfirmed), tasks.listObstacles(len(votes) > 0), j.judgeBalancer(), votes, verdict.Obstacles)
 	verdict.Obstacles = append([]api.ShutdownObstacle{}, obstacles...)
 	return verdict
 }
@@ -82,6 +82,7 @@ func (j *Judge) JudgeLongAbsence() (verdict api.ShutdownVerdict) {
 	if running := listRunning(j.opts.View().OtherGuests); len(running) > 0 {
 		add(api.NeededByGuests, api.ShutdownHarmful, "it runs "+names.ListFew(running)+", which headroom does not move")
 	}
+	verdict.Obstacles = append(verdict.Obstacles, j.judgeBalancer()...)
 	scan := j.recallServers()
 	for _, server := range scan.found {
 		add(api.NeededByStorage, api.ShutdownDegraded, "it "+server.Kind.Describe())

@@ -27,7 +27,8 @@ type View struct {
 	OtherGuests []platform.OtherGuest
 	// Stateless names the guests whose state the hypervisor cannot tell. They are not among the VMs, although they may run.
 	Stateless []string
-	// DrainAdvice, SpareVotes and LacksArbiter are as in platform.HostInfo.
+	// Balancer, DrainAdvice, SpareVotes and LacksArbiter are as in platform.HostInfo.
+	Balancer     *platform.Balancer
 	DrainAdvice  string
 	SpareVotes   *int
 	LacksArbiter bool

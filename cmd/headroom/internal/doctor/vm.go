@@ -28,6 +28,11 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	if d.Held != "" {
 		findings = append(findings, newWarning(d.Name, "is not migrated automatically during "+d.Held, "`headroom migrate` and drains still move it"))
 	}
+	for _, b := range d.Blockers {
+		if blocker.Code(b.Code) == blocker.Balancer && !slices.Contains(b.Stops, "drain") {
+			findings = append(findings, newOK(d.Name, "is not migrated automatically: "+b.Text+"; "+b.Remedy))
+		}
+	}
 	findings = append(findings, warnOfDrainBlockers(&d)...)
 	if d.LastFailure != nil {
 		findings = append(findings, newWarning(d.Name, "its last migration, to "+d.LastFailure.To+", failed: "+d.LastFailure.Reason, ""))

@@ -102,6 +102,9 @@ func tabulatePlannedHosts(p *api.ClusterPlan) Table {
 }
 
 func listPlanNotes(p *api.ClusterPlan) (notes []string) {
+	if p.Note != "" {
+		notes = append(notes, p.Note+".")
+	}
 	if p.LosesFailover != "" {
 		notes = append(notes, p.LosesFailover+". Relieving a shortage and satisfying a rule have priority over that.")
 	}

@@ -1,0 +1,21 @@
+package shutdown
+
+import (
+	"headroom/agent/api"
+	"headroom/internal/finding"
+	"headroom/internal/reboot"
+)
+
+// judgeBalancer refuses while the platform's own balancer may send guests here, because an empty host attracts them.
+// Like a running guest, that obstacle ends only after the drain, so its cause is the same.
+func (j *Judge) judgeBalancer() []api.ShutdownObstacle {
+	balancer := j.opts.HostInfo().Balancer
+	if !balancer.MayRefill() {
+		return nil
+	}
+
+	return []api.ShutdownObstacle{{
+		ID: finding.NewID(reboot.Balancer, ""), Cause: api.NeededByGuests, Risk: api.ShutdownHarmful,
+		Text: balancer.DescribeRefill(), Remedy: balancer.RefillRemedy,
+	}}
+}
