@@ -28,6 +28,7 @@ const clustersMethod = "Seeds %d to %d. Each cluster has two to five nodes of ve
 func playClusters(ctx context.Context, o *options) (result, error) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	judges := make([]*judge.Judge, o.clusters)
+	balancers := make([]proxmox.BalancerResult, o.clusters)
 	failures := make([]error, o.clusters)
 	hasPassed := runner.RunTest("clusters", func(t *testing.T) {
 		var playing errgroup.Group
@@ -37,7 +38,8 @@ func playClusters(ctx context.Context, o *options) (result, error) {
 				seed := o.firstSeed + uint64(i)
 				isPlayed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					judges[i] = proxmox.PlayRandom(t, seed, io.Discard)
-					fmt.Fprintln(os.Stderr, "cluster", seed, judges[i].Findings)
+					balancers[i] = proxmox.PlayBalancer(t, seed, io.Discard)
+					fmt.Fprintf(os.Stderr, "cluster %d %v %+v\n", seed, judges[i].Findings, balancers[i])
 				})
 				if !isPlayed {
 					failures[i] = fmt.Errorf("seed %d could not be played", seed)
@@ -52,7 +54,10 @@ func playClusters(ctx context.Context, o *options) (result, error) {
 	if !hasPassed || slices.Contains(judges, nil) {
 		return result{}, errors.Join(errors.New("not all clusters could be played"), errors.Join(failures...), errFindings)
 	}
-	return summariseClusters(judges, o.firstSeed), errFindings
+
+	r := summariseClusters(judges, o.firstSeed)
+	errBalancer := addBalancerFigures(&r, balancers, o.firstSeed)
+	return r, errors.Join(errFindings, errBalancer)
 }
 
 // judgeClusters returns an error for each finding. A cluster that was not played has no judge.
