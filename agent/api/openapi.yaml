@@ -4749,6 +4749,9 @@ components:
           allOf:
           - $ref: '#/components/schemas/LoweredMode'
           description: lowered is absent while the mode in effect is the one that was set.
+        note:
+          description: note says what the host leaves to its platform's own balancer in every mode.
+          type: string
         terraform:
           allOf:
           - $ref: '#/components/schemas/TerraformNotice'

@@ -212,6 +212,29 @@ func TestDrainDoesNotResendWhatTheBalancerBrings(t *testing.T) {
 	})
 }
 
+func TestRebootWaitsForAMigrationThatHAHasDecided(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.buildCephSite(newBalancedGuest(100, "db", "h1"))
+		s.change(func() { s.rebalances, s.modes["h0"] = true, maintenanceMode })
+		s.startAgents()
+		_, err := s.clientOf("h0").OrderDrain(s.ctx, api.DrainRequest{})
+		s.failOn(err)
+
+		for _, isDecided := range []bool{false, true} {
+			s.change(func() {
+				if isDecided {
+					s.startHAMigration(s.guests[100], "h0", "migrate")
+				}
+			})
+
+			state, err := s.clientOf("h0").CheckShutdown(s.ctx)
+			if err != nil || mayReboot(&state) == isDecided {
+				t.Errorf("decided: %t; %+v, %v", isDecided, state.Shutdown, err)
+			}
+		}
+	})
+}
+
 func TestMaintainWorksBesideTheBalancer(t *testing.T) {
 	site := newBalancedSite()
 	simulate(t, site.Nodes, func(s *simulation) {

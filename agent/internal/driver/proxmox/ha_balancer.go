@@ -1,10 +1,12 @@
 package proxmox
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
@@ -89,4 +91,22 @@ func (c *cluster) mayRefill() bool {
 		}
 	}
 	return false
+}
+
+// listDecidedMigrations returns the migrations of HA that have no task yet. The balancer may have chosen this node
+// just before its maintenance mode began, and HA's status does not name the destination.
+func (m *Manager) listDecidedMigrations(ctx context.Context, c *cluster, begun []nodeTask) (decided []driver.Task, _ error) {
+	if !c.hasBalancer {
+		return nil, nil
+	}
+
+	ha, err := m.readServices(ctx)
+	for _, id := range slices.Sorted(maps.Keys(ha.services)) {
+		s := ha.services[id]
+		hasBegun := slices.ContainsFunc(begun, func(t nodeTask) bool { return t.isWorking() && string(t.VMID) == vmidOf(s.reference()) })
+		if s.isMoving() && !hasBegun && c.locate(&s) != c.node {
+			decided = append(decided, driver.Task{ID: id, Text: "HA's migration of " + id + ", which may lead to this node,"})
+		}
+	}
+	return decided, err
 }

@@ -63,7 +63,9 @@ func (m *Manager) ListTasks(ctx context.Context) (tasks []driver.Task, _ error) 
 			tasks = append(tasks, found)
 		}
 	}
-	return tasks, nil
+
+	decided, err := m.listDecidedMigrations(ctx, &c, slices.Concat(own, others))
+	return append(tasks, decided...), err
 }
 
 var migrationTarget = regexp.MustCompile(`starting migration of (?:VM|CT) \d+ to node '([^']+)'`)
