@@ -68,7 +68,7 @@ func (c *cluster) mayRefill() bool {
 		return false
 	}
 
-	open := slices.DeleteFunc(slices.Sorted(maps.Keys(c.online)), func(node string) bool { return !c.isOpen(node) })
+	open := c.listOpenNodes()
 	isExcluded := func(id string) bool {
 		s := c.ha.services[id]
 		return !s.allowsRebalancing()
@@ -80,13 +80,9 @@ func (c *cluster) mayRefill() bool {
 			continue
 		}
 
-		targets := open
-		for _, r := range c.ha.rules {
-			if r.Type == "node-affinity" && slices.ContainsFunc(partners, r.covers) {
-				targets = r.selectBest(targets)
-			}
-		}
-		if slices.Contains(targets, c.node) {
+		resource := c.describeResource(&s)
+		resource.Apart = nil // the drain moves those guests away
+		if slices.Contains(resource.ListChoices(open, ""), c.node) {
 			return true
 		}
 	}
