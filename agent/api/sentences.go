@@ -214,7 +214,7 @@ func (l Loss) Explain(name string) (sentences []string) {
 	for _, vm := range l.Homeless {
 		sentences = append(sentences, fmt.Sprintf("%s, %s fits on no host: %s.", without, vm.Name, vm.Reason))
 	}
-	return slices.Concat(sentences, l.ExplainRecovery(), l.ExplainDrain())
+	return slices.Concat(l.ExplainRecovery(), sentences, l.ExplainDrain())
 }
 
 // ExplainDrain says why a drain of the host would end otherwise than its loss; nothing if both end alike.

@@ -67,3 +67,30 @@ func TestCommandsWithoutAgents(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsPrintTheHARules(t *testing.T) {
+	for version, command := range map[int]string{
+		8: "\nha-manager set vm:111 --group recover-vm-111\n",
+		9: "`ha-manager rules add node-affinity recover-vm-111 --resources vm:111 --nodes 'pve1,pve2' --strict 1`",
+	} {
+		t.Chdir(t.TempDir())
+		server, err := proxmox.Standalone{Nodes: 3, Guests: 12, Version: version, Replicated: 1}.Serve(".")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Close()
+
+		for _, name := range []string{"capacity", "report"} {
+			var printed strings.Builder
+			root := newRoot(&printed, &printed)
+			root.SetArgs([]string{name, "--proxmox", server.URL, "--proxmox-ca", "pve-root-ca.pem", "--proxmox-token-file", "token"})
+			err := execute(t.Context(), root)
+
+			for _, want := range []string{"N+1 not met: after a failure, HA may choose a node that cannot start vm111.", "no replica there", command} {
+				if !strings.Contains(printed.String(), want) {
+					t.Errorf("%s on version %d lacks %q: %v\n%s", name, version, want, err, &printed)
+				}
+			}
+		}
+	}
+}

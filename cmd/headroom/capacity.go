@@ -181,8 +181,8 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, idleWatts float64, verbo
 	}
 
 	writeLosses(w, c, verbose)
-	if len(c.HACommands) > historytext.ShownHACommands {
-		cli.WriteRow(w, "\n"+strings.Join(c.HACommands, "\n"))
+	if commands := historytext.ListUnquotedCommands(c); len(commands) > 0 {
+		cli.WriteRow(w, "\n"+strings.Join(commands, "\n"))
 	}
 	writeMoreVMs(w, c)
 	writeStorage(w, c.Storage)

@@ -26,6 +26,8 @@ type Standalone struct {
 	Offline, Unreachable []string
 	// HasLatency makes answers take as long as those of a real node.
 	HasLatency bool
+	// Replicated is how many of the last guests are under HA on local ZFS, with a replica on only the next node.
+	Replicated int
 }
 
 // Serve answers on a free port of 127.0.0.1, and writes the files token and pve-root-ca.pem to a directory.
@@ -69,6 +71,11 @@ func (s Standalone) buildCluster() *Cluster {
 		g.node, g.process = c.nodes[i%s.Nodes], &process{pid: c.inventPID()}
 		if i >= s.Guests-s.Guests/s.Nodes*3/4 {
 			g.node = c.nodes[0]
+		}
+		if i >= s.Guests-s.Replicated {
+			next := c.nodes[(slices.Index(c.nodes, g.node)+1)%s.Nodes]
+			configureDisk(g, &judge.Guest{Replicas: map[string]judge.Replica{next: judge.Current}}, judge.ZFS)
+			g.haState, g.failback, c.moreStorages = "started", 1, []object{cephStorage, zfsStorage}
 		}
 		if g.isContainer {
 			c.containers[g.vmid] = g

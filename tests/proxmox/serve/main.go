@@ -22,6 +22,7 @@ func main() {
 	flag.IntVar(&s.Nodes, "nodes", 3, "number of nodes")
 	flag.IntVar(&s.Guests, "guests", 45, "number of guests")
 	flag.IntVar(&s.Version, "version", 9, "8 or 9")
+	flag.IntVar(&s.Replicated, "replicated", 0, "number of guests under HA that have a replica on only one node")
 	flag.BoolVar(&s.HasLatency, "latency", false, "answer as slowly as a real node")
 	addList(&s.Without, "without", "`privileges` that the token lacks")
 	addList(&s.Offline, "offline", "`nodes` that are offline")

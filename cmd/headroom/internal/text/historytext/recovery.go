@@ -1,22 +1,27 @@
 package historytext
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
 	"headroom/agent/api"
+	"headroom/internal/measure"
 )
 
-// ShownHACommands is how many commands a next step quotes.
-const ShownHACommands = 2
+// ListUnquotedCommands returns HA's commands unless the next steps have them.
+func ListUnquotedCommands(c *api.Capacity) []string {
+	if len(c.HACommands) == 1 {
+		return nil
+	}
+	return c.HACommands
+}
 
 func (o *Overview) addRecoverySteps(c *api.Capacity) {
 	switch {
-	case len(c.HACommands) > ShownHACommands:
+	case len(c.HACommands) > 1:
 		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start, with the commands below. They migrate nothing.")
-	case len(c.HACommands) > 0:
-		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start. This migrates nothing: `"+
-			strings.Join(c.HACommands, " && ")+"`")
+	case len(c.HACommands) == 1:
+		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start. This migrates nothing: `"+c.HACommands[0]+"`")
 	case slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return len(l.Endangered) > 0 }) && len(c.Silent) == 0:
 		o.addStep(urgentFailover, "Change HA's rules, or give the nodes what they lack, so that each guest can start on all nodes that HA may choose.")
 	}
@@ -28,19 +33,21 @@ func (o *Overview) addRecoverySteps(c *api.Capacity) {
 
 // addRecoveryTables lists what HA may do wrong after a failure, and the commands that the next steps leave out.
 func (r *Report) addRecoveryTables(c *api.Capacity, rows int) {
-	faults := Table{Title: "Recovery by HA", Head: []string{"Finding"}}
+	faults := Table{Title: "Recovery by HA", Head: []string{"Failed host", "Guest", "HA may choose", "Problem"}}
 	for _, l := range c.Hosts {
-		for _, sentence := range l.ExplainRecovery() {
-			faults.addRow("", sentence)
+		for _, g := range l.Endangered {
+			faults.addRow("", l.Name, g.Name, cmp.Or(g.Host, "no node"), g.Reason)
+		}
+		if o := l.Overfilled; o != nil {
+			faults.addRow("", l.Name, "several", o.Host, "it would lack "+measure.Size(o.ShortMiB)+" of memory")
 		}
 	}
 
 	commands := Table{Title: "HA rules that keep guests from the nodes on which they cannot start", Head: []string{"Run in this order, on any node"}}
-	if len(c.HACommands) > ShownHACommands {
-		for _, command := range c.HACommands {
-			commands.addRow("", command)
-		}
+	for _, command := range ListUnquotedCommands(c) {
+		commands.addRow("", command)
 	}
+
 	r.addTables(rows, faults)
 	r.addTables(len(commands.Rows), commands)
 }
