@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/tests/proxmox/judge"
@@ -86,6 +87,16 @@ func TestPrintedAcceptanceLetsOneVMLeave(t *testing.T) {
 		}
 		_, err = s.clientOf("h0").Migrate(s.ctx, "vm100", remedy[3])
 		s.failOn(err)
+	})
+}
+
+// Nothing is overloaded, and both guests are away from their pins.
+func TestPinOfProxLBMovesAGuestUnlessItIsIgnored(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.startVMsWith(object{"tags": "plb_pin_h2"}, object{"tags": "plb_ignore;plb_pin_h1"})
+		s.setAllModes("auto")
+
+		s.expectNodes(30*time.Minute, "h2", "h0")
 	})
 }
 

@@ -94,6 +94,8 @@ func TestUnusableExportOfMetricServerNamesTheRemedy(t *testing.T) {
 		"name,tags,time,mean\nsystem,\"host=web,nodename=pve1\",<X>,0.4":               "--column",
 		fluxHeader + ",,0,<A>,0.4,cpu,system,web,pve1,qemu,100\n,,0,<B>,0.4,cpu,system,web,pve1,qemu,100\n" +
 			",,1,<A>,0.5,cpu,system,web,pve2,qemu,101\n,,1,<B>,0.5,cpu,system,web,pve2,qemu,101": `--vm-column "vmid"`,
+		"name,tags,time,cpu,cpus\nsystem,\"host=web,nodename=pve1,vmid=100\",<X>,0.4,2\nsystem,\"host=web,nodename=pve1,vmid=100\",<Y>,0.4,2\n" +
+			"system,\"host=web,nodename=pve1,vmid=101\",<X>,0.5,2\nsystem,\"host=web,nodename=pve1,vmid=101\",<Y>,0.5,2": `--vm-column "vmid"`,
 	} {
 		if got := readGuests(text, cpuOptions, OneCore); !strings.Contains(got, want) {
 			t.Errorf("%s\n%s, want %s", text, got, want)
