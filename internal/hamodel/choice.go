@@ -18,7 +18,9 @@ type Resource struct {
 	Rule Rule `json:"rule,omitzero"`
 	// Group is shared by resources that go to the same node; empty: it goes alone.
 	Group ID `json:"group,omitempty"`
-	// Apart has the resources with which it must not share a node, and their present nodes.
+	// Partners are all resources of the Group, also those that do not run.
+	Partners []ID `json:"partners,omitempty"`
+	// Apart has the resources with which it must not share a node, and their present nodes. A stopped one has none.
 	Apart map[ID]string `json:"apart,omitempty"`
 	// Lacks says by node why the guest could not start there, as far as its own node knows.
 	Lacks map[string]string `json:"lacks,omitempty"`
@@ -90,10 +92,14 @@ type Manager struct {
 	Open []string `json:"open"`
 	// Countings has each way in which HA may count guests. It is empty if HA chooses by load, which is not predicted.
 	Countings []Counting `json:"countings,omitempty"`
-	// HasGroups is true for version 8, which has no rules.
+	// HasGroups is true for version 8, which has no rules, and for version 9 until HA has converted the groups.
 	HasGroups bool `json:"has_groups,omitempty"`
 	// Members are by the name of each rule of the node's resources.
 	Members map[string][]ID `json:"members,omitempty"`
+	// TakenNames are those that begin with NamePrefix, of all rules or groups, also if these are disabled or unused.
+	TakenNames []string `json:"taken_names,omitempty"`
+	// Stopped are the node's resources that HA recovers without starting them. It counts them while it places the others.
+	Stopped []Resource `json:"stopped,omitempty"`
 }
 
 // Counter chooses nodes as the scheduler "basic" does: that with the fewest guests, and then by name.
@@ -107,8 +113,10 @@ func NewCounter(guests map[string]int) *Counter { return &Counter{guests, map[ID
 
 // Place returns the node of the next resource, which has at least one choice.
 func (c *Counter) Place(group ID, choices []string) string {
-	emptiest := slices.MinFunc(choices, func(a, b string) int { return cmp.Or(cmp.Compare(c.guests[a], c.guests[b]), cmp.Compare(a, b)) })
-	node := cmp.Or(c.byGroup[group], emptiest)
+	node := c.byGroup[group]
+	if !slices.Contains(choices, node) {
+		node = slices.MinFunc(choices, func(a, b string) int { return cmp.Or(cmp.Compare(c.guests[a], c.guests[b]), cmp.Compare(a, b)) })
+	}
 
 	if group != "" {
 		c.byGroup[group] = node

@@ -32,6 +32,12 @@ func (m *Manager) IsValid() bool {
 			return false
 		}
 	}
+	if len(m.TakenNames) > maxResources || slices.ContainsFunc(m.TakenNames, isInvalidName) {
+		return false
+	}
+	if len(m.Stopped) > maxResources || slices.ContainsFunc(m.Stopped, func(r Resource) bool { return !r.IsValid() }) {
+		return false
+	}
 	return !isInvalidName(m.Node) && len(m.Open) <= maxNodes && !slices.ContainsFunc(m.Open, isInvalidName) && len(m.Countings) <= 2
 }
 
@@ -45,6 +51,9 @@ func (r *Resource) IsValid() bool {
 		if isInvalidName(name) || priority < 0 || priority > math.MaxInt32 {
 			return false
 		}
+	}
+	if len(r.Partners) > maxResources || slices.ContainsFunc(r.Partners, isInvalidID) {
+		return false
 	}
 	hasValidRule := r.Rule.Name == "" || !isInvalidName(r.Rule.Name)
 	return hasValidRule && !isInvalidID(r.ID) && max(len(r.Rule.Priorities), len(r.Lacks), len(r.Apart)) <= maxNodes

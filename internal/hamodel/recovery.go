@@ -35,6 +35,8 @@ type Guest struct {
 	// Refusals are by node. Unwanted are the nodes that headroom's own rules forbid, which HA does not know.
 	Refusals map[string]Refusal
 	Unwanted []string
+
+	isStopped bool
 }
 
 // Refusal is why a guest could not start on a node. The zero value means that it could.
@@ -148,11 +150,25 @@ func (c Cluster) predictArrivals(failed *Node) (outcomes []arrivals, isComplete 
 
 	for _, counting := range failed.Countings {
 		counter := NewCounter(c.countGuests(counting))
+		counter.byGroup = c.locateGroups(failed)
 		outcomes = append(outcomes, collectArrivals(failed, func(g *Guest, choices []string) []string {
 			return []string{counter.Place(g.Group, choices)}
 		}))
 	}
 	return outcomes, true
+}
+
+// locateGroups returns the surviving nodes on which partners run. HA sends the other partners there.
+func (c Cluster) locateGroups(failed *Node) map[ID]string {
+	nodes := map[ID]string{}
+	for _, n := range c {
+		for i := range n.Guests {
+			if group := n.Guests[i].Group; group != "" && n != failed {
+				nodes[group] = n.Node
+			}
+		}
+	}
+	return nodes
 }
 
 func keepSingleChoice(_ *Guest, choices []string) []string {
@@ -169,6 +185,9 @@ func collectArrivals(failed *Node, choose func(g *Guest, choices []string) []str
 	for i := range guests {
 		guests[i] = &failed.Guests[i]
 	}
+	for _, r := range failed.Stopped {
+		guests = append(guests, &Guest{Resource: r, isStopped: true})
+	}
 	slices.SortFunc(guests, func(a, b *Guest) int { return cmp.Compare(a.ID, b.ID) })
 
 	out := arrivals{}
@@ -178,7 +197,9 @@ func collectArrivals(failed *Node, choose func(g *Guest, choices []string) []str
 			continue
 		}
 		for _, name := range choose(g, choices) {
-			out[name] = append(out[name], g)
+			if !g.isStopped {
+				out[name] = append(out[name], g)
+			}
 		}
 	}
 	return out

@@ -10,6 +10,9 @@ import (
 	"headroom/internal/shell"
 )
 
+// NamePrefix begins the name of each rule or group that a printed command creates.
+const NamePrefix = "recover-"
+
 // restriction is a strict rule for some resources that have the same old rule.
 type restriction struct {
 	old       Rule
@@ -26,26 +29,37 @@ func (c Cluster) ListCommands(hazards []Hazard) []string {
 		return nil
 	}
 
-	members := map[string][]ID{}
+	members, isTaken := map[string][]ID{}, map[string]bool{}
 	for _, n := range c {
 		maps.Copy(members, n.Members)
+		for _, name := range n.TakenNames {
+			isTaken[name] = true
+		}
 	}
-	if c[0].HasGroups {
-		return formatGroups(restrictions, members)
+
+	if c.hasGroups() {
+		return formatGroups(restrictions, isTaken)
 	}
-	return formatRules(restrictions, members)
+	return formatRules(restrictions, members, isTaken)
+}
+
+// hasGroups is true throughout an upgrade to version 9. HA refuses to change rules while it has groups, and version 8 ignores rules.
+func (c Cluster) hasGroups() bool {
+	return slices.ContainsFunc(c, func(n *Node) bool { return n.HasGroups })
 }
 
 func (c Cluster) listRestrictions(hazards []Hazard) (restrictions []*restriction) {
 	isHandled := map[ID]bool{}
 	for _, h := range hazards {
-		partners := h.From.listPartners(h.Guest)
-		nodes := c.restrictNodes(partners, h.From)
-		if nodes == "" || isHandled[h.Guest.ID] {
+		if isHandled[h.Guest.ID] {
+			continue
+		}
+		nodes := c.restrictNodes(h.Guest, h.From)
+		if nodes == "" {
 			continue
 		}
 
-		staysAway := h.From.HasGroups && h.Guest.StaysAway
+		staysAway := c.hasGroups() && h.Guest.StaysAway
 		i := slices.IndexFunc(restrictions, func(r *restriction) bool {
 			return r.old.Name == h.Guest.Rule.Name && r.nodes == nodes && r.staysAway == staysAway
 		})
@@ -54,54 +68,76 @@ func (c Cluster) listRestrictions(hazards []Hazard) (restrictions []*restriction
 			restrictions = append(restrictions, &restriction{old: h.Guest.Rule, nodes: nodes, staysAway: staysAway})
 		}
 
-		for _, g := range partners {
-			isHandled[g.ID] = true
-			restrictions[i].resources = append(restrictions[i].resources, g.ID)
+		// Stopped partners change their rule too, because HA refuses two rules among partners.
+		for _, id := range append([]ID{h.Guest.ID}, h.Guest.Partners...) {
+			if !isHandled[id] {
+				isHandled[id] = true
+				restrictions[i].resources = append(restrictions[i].resources, id)
+			}
 		}
 	}
 	return restrictions
 }
 
-// listPartners returns a guest with those that HA keeps together with it. They can have only one node affinity rule.
-func (n *Node) listPartners(g *Guest) (partners []*Guest) {
-	for i := range n.Guests {
-		if other := &n.Guests[i]; other == g || g.Group != "" && other.Group == g.Group {
-			partners = append(partners, other)
+// listPartners returns a guest with the running ones that HA keeps together with it, and their nodes.
+// Partners can have only one node affinity rule. Without failback, they may run on different nodes.
+func (c Cluster) listPartners(g *Guest) (partners []*Guest, nodes []string) {
+	for _, n := range c {
+		for i := range n.Guests {
+			if other := &n.Guests[i]; other == g || g.Group != "" && other.Group == g.Group {
+				partners, nodes = append(partners, other), append(nodes, n.Node)
+			}
 		}
 	}
-	return partners
+	return partners, nodes
 }
 
-// restrictNodes returns the nodes of a strict rule for some partners; empty: no rule would let HA recover them.
-func (c Cluster) restrictNodes(partners []*Guest, from *Node) string {
-	safe := c.listSafeNodes(partners[0], from)
+// restrictNodes returns the nodes of a strict rule for a guest and its partners; empty: no rule would let HA recover them,
+// or it would move one now.
+func (c Cluster) restrictNodes(g *Guest, from *Node) string {
+	partners, occupied := c.listPartners(g)
+
+	safe := c.listCandidates(&g.Rule, from)
 	var unwanted []string
-	for _, g := range partners {
-		safe = slices.DeleteFunc(safe, func(name string) bool { return c.checkStart(g, name).Text != "" })
-		unwanted = append(unwanted, g.Unwanted...)
+	for i, partner := range partners {
+		safe = slices.DeleteFunc(safe, func(name string) bool { return name != occupied[i] && !c.mayName(partner, name, from) })
+		unwanted = append(unwanted, partner.Unwanted...)
 	}
 	wanted := slices.DeleteFunc(slices.Clone(safe), func(name string) bool { return slices.Contains(unwanted, name) })
 
 	for _, nodes := range [][]string{wanted, safe} {
-		restricted := partners[0].Resource
+		restricted := g.Resource
 		restricted.Rule = restricted.restrictRule(nodes, from)
-		if len(restricted.ListChoices(from.Open, from.Node)) > 0 {
+
+		movesPartner := slices.ContainsFunc(occupied, func(name string) bool { return restricted.Rule.findPriority(name) == unlisted })
+		if !movesPartner && len(restricted.ListChoices(from.Open, from.Node)) > 0 {
 			return formatNodes(restricted.Rule.Priorities)
 		}
 	}
 	return ""
 }
 
-// restrictRule keeps the order of priorities. It keeps the listed nodes that are down, and never widens a strict rule.
+// mayName is true if a guest can start on a node. A node of its old rule that cannot be asked while it is down also stays.
+func (c Cluster) mayName(g *Guest, name string, from *Node) bool {
+	refusal := c.checkStart(g, name)
+	isListedAndAway := g.Rule.findPriority(name) != unlisted && !slices.Contains(from.Open, name)
+	return refusal.Text == "" || refusal.IsUnchecked && isListedAndAway
+}
+
+// listCandidates returns the other nodes that a new rule may name. The rule outlasts a node's maintenance or downtime.
+func (c Cluster) listCandidates(old *Rule, from *Node) []string {
+	names := slices.Collect(maps.Keys(old.Priorities))
+	for _, n := range c {
+		names = append(names, n.Node)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == from.Node })
+}
+
+// restrictRule keeps the order of priorities, and never widens a strict rule.
 func (r *Resource) restrictRule(safe []string, from *Node) Rule {
 	priorities := map[string]int{from.Node: r.Rule.findPriority(from.Node)}
 	for _, name := range safe {
 		if priority := r.Rule.findPriority(name); priority != unlisted || !r.Rule.IsStrict {
-			priorities[name] = priority
-		}
-	}
-	for name, priority := range r.Rule.Priorities {
-		if !slices.Contains(from.Open, name) && r.Lacks[name] == "" {
 			priorities[name] = priority
 		}
 	}
@@ -137,18 +173,18 @@ func formatIDs(ids []ID) string {
 	return strings.Join(texts, ",")
 }
 
-// chooseName returns a name such as "recover-vm-100", which no known rule has.
-func (r *restriction) chooseName(members map[string][]ID) string {
-	base := "recover-" + strings.ReplaceAll(string(slices.Min(r.resources)), ":", "-")
+// chooseName returns a name such as "recover-vm-100", which no rule has.
+func (r *restriction) chooseName(isTaken map[string]bool) string {
+	base := NamePrefix + strings.ReplaceAll(string(slices.Min(r.resources)), ":", "-")
 	name := base
-	for i := 2; members[name] != nil; i++ {
+	for i := 2; isTaken[name]; i++ {
 		name = fmt.Sprint(base, "-", i)
 	}
 	return name
 }
 
 // formatRules changes a rule that has no other members. Otherwise the guests leave it first, since each can have only one.
-func formatRules(restrictions []*restriction, members map[string][]ID) (commands []string) {
+func formatRules(restrictions []*restriction, members map[string][]ID, isTaken map[string]bool) (commands []string) {
 	for _, r := range restrictions {
 		old := r.old.Name
 		remaining := slices.DeleteFunc(slices.Clone(members[old]), func(id ID) bool { return slices.Contains(r.resources, id) })
@@ -166,15 +202,15 @@ func formatRules(restrictions []*restriction, members map[string][]ID) (commands
 			continue
 		}
 
-		commands = append(commands, shell.Join("ha-manager", "rules", "add", "node-affinity", r.chooseName(members),
+		commands = append(commands, shell.Join("ha-manager", "rules", "add", "node-affinity", r.chooseName(isTaken),
 			"--resources", formatIDs(r.resources), "--nodes", r.nodes, "--strict", "1"))
 	}
 	return commands
 }
 
-func formatGroups(restrictions []*restriction, members map[string][]ID) (commands []string) {
+func formatGroups(restrictions []*restriction, isTaken map[string]bool) (commands []string) {
 	for _, r := range restrictions {
-		name := r.chooseName(members)
+		name := r.chooseName(isTaken)
 		words := []string{"ha-manager", "groupadd", name, "--nodes", r.nodes, "--restricted", "1"}
 		if r.staysAway {
 			words = append(words, "--nofailback", "1")

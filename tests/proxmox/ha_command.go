@@ -82,6 +82,11 @@ func (c *Cluster) saveRule(name string, options object, isNew bool) error {
 	}
 
 	copyHAOptions(c.rules[i], options)
+	for _, id := range listMembers(options) {
+		if !slices.ContainsFunc(c.listServices(), func(g *guest) bool { return g.serviceID() == id }) {
+			return fmt.Errorf("cannot use unmanaged resource(s) %s", id)
+		}
+	}
 	return c.checkRule(c.rules[i])
 }
 
@@ -91,15 +96,19 @@ func (c *Cluster) checkRule(rule object) error {
 	nodes := slices.DeleteFunc(c.nodeNames(), func(node string) bool { return affinity.findPriority(node) < 0 })
 	hasOnePriority := !slices.ContainsFunc(nodes, func(node string) bool { return affinity.findPriority(node) != affinity.findPriority(nodes[0]) })
 
+	hasOtherRule := func(g *guest) bool {
+		return slices.ContainsFunc(c.rules, func(r object) bool {
+			return r["rule"] != rule["rule"] && r["type"] == "node-affinity" && slices.Contains(listMembers(r), g.serviceID())
+		})
+	}
+
 	for _, g := range c.listServices() {
-		isMember := func(r object) bool {
-			return r["type"] == "node-affinity" && slices.Contains(listMembers(r), g.serviceID())
-		}
-		isOtherRule := func(r object) bool { return r["rule"] != rule["rule"] && isMember(r) }
 		switch {
-		case !isMember(rule):
-		case slices.ContainsFunc(c.rules, isOtherRule):
+		case !slices.Contains(listMembers(rule), g.serviceID()):
+		case hasOtherRule(g):
 			return fmt.Errorf("resource '%s' is already used in another node affinity rule", g.serviceID())
+		case slices.ContainsFunc(c.listBound(g, "positive"), hasOtherRule):
+			return fmt.Errorf("a partner of '%s' is in another node affinity rule", g.serviceID())
 		case !hasOnePriority && len(c.listBound(g, "positive"))+len(c.listBound(g, "negative")) > 0:
 			return errors.New("resources are in a resource affinity rule and cannot be in a node affinity rule with multiple priorities")
 		}

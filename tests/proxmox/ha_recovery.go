@@ -16,6 +16,12 @@ const fencingRounds = 17
 // failNode cuts a node's power. HA still wants its guests to run. The caller holds c.mu.
 func (c *Cluster) failNode(node string) {
 	c.offline[node] = true
+	for _, g := range c.listServices() {
+		if g.node == node && g.haState == "stopped" {
+			g.haState, g.roundsUntilRecovery = "fence", fencingRounds
+		}
+	}
+
 	for _, g := range c.listRunningOn(node) {
 		g.stop()
 		if g.haState != "" {
@@ -25,7 +31,7 @@ func (c *Cluster) failNode(node string) {
 }
 
 // recoverServices follows next_state_recovery (PVE/HA/Manager.pm). It places all guests, in the order of their IDs as text,
-// before any starts. The caller holds c.mu.
+// before any starts. A stopped guest moves too, and counts until all are placed. The caller holds c.mu.
 func (c *Cluster) recoverServices(services []*guest) {
 	var recovered []*guest
 	for _, g := range services {
@@ -45,7 +51,12 @@ func (c *Cluster) recoverServices(services []*guest) {
 	}
 
 	for _, g := range recovered {
-		c.startRecovered(g)
+		g.haState = g.requestedState()
+	}
+	for _, g := range recovered {
+		if g.haState == "started" {
+			c.startRecovered(g)
+		}
 	}
 }
 

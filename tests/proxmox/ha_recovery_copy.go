@@ -33,7 +33,7 @@ func (c *Cluster) rehearseFailure(node, chosen string) (casualties []casualty) {
 
 	for _, g := range rehearsal.listAll() {
 		switch {
-		case g.haState == "recovery":
+		case g.haState == "recovery" && g.isRestarting:
 			casualties = append(casualties, casualty{g.name(), g.node, errNoRecoveryNode})
 		case g.startFailure != nil:
 			casualties = append(casualties, casualty{g.name(), g.node, g.startFailure})

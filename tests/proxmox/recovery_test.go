@@ -72,6 +72,92 @@ func TestNPlus1FollowsHAToANodeWithoutTheReplica(t *testing.T) {
 	}
 }
 
+// stopUnderHA sets the requested state "stopped". The caller holds s.mu.
+func (s *simulation) stopUnderHA(vmid int) {
+	s.guests[vmid].stop()
+	s.guests[vmid].haState = "stopped"
+}
+
+// mail (100) needs a rule. wiki (101) is stopped, and vm:999 was removed from HA.
+func TestHAAcceptsThePrintedCommandsBesideOtherRules(t *testing.T) {
+	newNodeRule := func(name, resources string) object {
+		return object{"rule": name, "type": "node-affinity", "resources": resources, "nodes": "h0,h1,h2"}
+	}
+	newPairRule := func(affinity string) object {
+		return object{"rule": "pair", "type": "resource-affinity", "affinity": affinity, "resources": "vm:100,vm:101"}
+	}
+	disabled := newNodeRule("recover-vm-100", "vm:100")
+	disabled["disable"] = 1
+	preferring := newNodeRule("r", "vm:100")
+	preferring["nodes"] = "h0,h2"
+
+	for name, rules := range map[string][]object{
+		"a disabled rule has the name":   {disabled},
+		"a stopped partner":              {newNodeRule("r", "vm:100,vm:101"), newPairRule("positive")},
+		"apart from a stopped guest":     {preferring, newPairRule("negative")},
+		"a rule names a former resource": {newNodeRule("r", "vm:100,vm:999")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, equalNodes, func(s *simulation) {
+				site := newPartlyReplicatedSite()
+				site.Guests[1] = newHAGuest(101, "wiki", "h2")
+				s.buildSite(site)
+				s.change(func() {
+					s.stopUnderHA(101)
+					s.rules = rules
+				})
+				s.startAgents()
+
+				commands := s.checkCapacity().HACommands
+				for _, command := range commands {
+					s.change(func() { s.failOn(s.runHAManager(command)) })
+				}
+				time.Sleep(2 * time.Minute)
+
+				if after := s.checkCapacity(); len(commands) == 0 || !after.Verdict.IsOK() {
+					t.Errorf("after %q: %s", commands, after.Summary())
+				}
+			})
+		})
+	}
+}
+
+// The large guests would go to different nodes, but the stopped one between them takes its turn.
+func TestStoppedGuestShiftsHAsChoice(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		site := newFilledSite(judge.Basic, 2, 4, 4)
+		site.Guests[1].ID = 121
+		site.Guests = append(site.Guests, newHAGuest(120, "spare", "h0"))
+		s.buildSite(site)
+		s.change(func() { s.stopUnderHA(120) })
+		s.startAgents()
+		time.Sleep(10 * time.Minute)
+
+		capacity, isHarmful := s.checkCapacity(), false
+		s.change(func() { isHarmful = len(s.rehearseFailure("h0", "")) > 0 })
+		if got := readRecoveryVerdict(&capacity, "h0"); got != judge.Warned || !isHarmful {
+			t.Errorf("a guest dies: %v; the verdict is %q: %s", isHarmful, got, capacity.Summary())
+		}
+	})
+}
+
+// Two nodes with a QDevice need no rule, since HA has only one choice.
+func TestTwoReplicatingNodesNeedNoRule(t *testing.T) {
+	simulate(t, equalNodes[:2], func(s *simulation) {
+		site := newPartlyReplicatedSite()
+		site.Nodes = equalNodes[:2]
+		s.buildSite(site)
+		s.change(func() { s.hasQDevice = true })
+		s.startAgents()
+
+		var casualties []casualty
+		s.change(func() { casualties = s.rehearseFailure("h0", "") })
+		if capacity := s.checkCapacity(); !capacity.Verdict.IsOK() || len(capacity.HACommands)+len(casualties) > 0 {
+			t.Errorf("%s %q; down: %v", capacity.Summary(), capacity.HACommands, casualties)
+		}
+	})
+}
+
 func TestHARecoveryChangesNeitherRunwayNorSpareHosts(t *testing.T) {
 	answers := map[bool]string{}
 	for _, isUnderHA := range []bool{false, true} {

@@ -17,6 +17,7 @@ import (
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/hamodel"
 )
 
 // highAvailability is the state and the rules of HA.
@@ -34,6 +35,11 @@ type highAvailability struct {
 	reportsFencing       bool
 	// lacksRules says that this version has groups, from which the rules are derived.
 	lacksRules bool
+	// hasGroups is also true on version 9, until HA has converted the groups.
+	hasGroups bool
+	// ignored are the resources that HA leaves alone. A rule may still name them.
+	ignored    []string
+	takenNames []string // see hamodel.Manager
 }
 
 // service is an entry of HA's status: a guest, or else a node's resource manager.
@@ -96,22 +102,60 @@ type haGroup struct {
 
 // convertGroups turns groups into node affinity rules, as the upgrade to version 9 does.
 func (ha *highAvailability) convertGroups(groups []haGroup) {
+	var rules []haRule
 	for _, g := range groups {
 		var members []string
 		for id, s := range ha.services {
-			if s.Group != g.Name {
-				continue
+			if s.Group == g.Name {
+				members = append(members, id)
 			}
-			if g.NoFailback != 0 {
-				s.Failback = new(number)
-			}
-			ha.services[id] = s
-			members = append(members, id)
 		}
-		ha.rules = append(ha.rules, haRule{
+		rules = append(rules, haRule{
 			Name: g.Name, Type: "node-affinity", Resources: strings.Join(members, ","), Nodes: g.Nodes, Strict: g.Restricted, isGroup: true,
 		})
 	}
+
+	ha.setRules(rules)
+	ha.noteGroups(groups)
+}
+
+// noteGroups takes from groups what their rules lack: failback, and the names.
+func (ha *highAvailability) noteGroups(groups []haGroup) {
+	ha.hasGroups = true
+	for _, g := range groups {
+		ha.noteName(g.Name)
+		for id, s := range ha.services {
+			if s.Group == g.Name && g.NoFailback != 0 {
+				s.Failback = new(number)
+				ha.services[id] = s
+			}
+		}
+	}
+}
+
+// setRules keeps the rules that are in force.
+func (ha *highAvailability) setRules(rules []haRule) {
+	for _, r := range rules {
+		ha.noteName(r.Name)
+	}
+	ha.rules = slices.DeleteFunc(rules, func(r haRule) bool { return r.Disable != 0 || len(r.Errors) > 0 })
+}
+
+// noteName keeps the name of a rule or group if a printed command could collide with it.
+func (ha *highAvailability) noteName(name word) {
+	if strings.HasPrefix(string(name), hamodel.NamePrefix) && !slices.Contains(ha.takenNames, string(name)) {
+		ha.takenNames = append(ha.takenNames, string(name))
+	}
+}
+
+// awaitsConversion is true while version 9 only shows groups as rules. The conversion takes the group from each resource.
+func (ha *highAvailability) awaitsConversion() bool {
+	for _, s := range ha.services {
+		if s.Group != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // unlisted is the priority of a node that a rule does not name.
@@ -199,6 +243,8 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 			ha.hasReleasedWatchdogs = s.Armed == "disarmed"
 		case s.Type == "service" && s.Wanted != "ignored" && s.State != "ignore" && s.State != "ignored":
 			ha.services[s.ID] = s
+		case s.Type == "service":
+			ha.ignored = append(ha.ignored, s.ID)
 		}
 	}
 	return ha, err
@@ -215,7 +261,16 @@ func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
 		ha.convertGroups(groups)
 		return ha, err
 	}
-	ha.rules = slices.DeleteFunc(rules, func(r haRule) bool { return r.Disable != 0 || len(r.Errors) > 0 })
+	ha.setRules(rules)
+	if err != nil || !ha.awaitsConversion() {
+		return ha, err
+	}
+
+	groups, err := getFromAPI[[]haGroup](ctx, m, "/cluster/ha/groups")
+	if err != nil && strings.Contains(err.Error(), "migrated to rules") {
+		return ha, nil // a resource names a group that no longer exists
+	}
+	ha.noteGroups(groups)
 	return ha, err
 }
 

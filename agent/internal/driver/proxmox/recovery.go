@@ -19,8 +19,8 @@ func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource) 
 	o, _ := m.options.Last()
 	list, _ := m.list.Last()
 
-	manager := &hamodel.Manager{Node: c.node, Open: c.listOpenNodes(), Countings: c.ha.listCountings(o), HasGroups: c.ha.lacksRules,
-		Members: map[string][]hamodel.ID{}}
+	manager := &hamodel.Manager{Node: c.node, Open: c.listOpenNodes(), Countings: c.ha.listCountings(o), HasGroups: c.ha.hasGroups,
+		Members: map[string][]hamodel.ID{}, TakenNames: c.ha.takenNames, Stopped: c.listStoppedResources()}
 	resources := map[string]*hamodel.Resource{}
 	for _, g := range list.listActive() {
 		s, isManaged := c.ha.services[serviceOf(g.reference())]
@@ -36,6 +36,16 @@ func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource) 
 		}
 	}
 	return manager, resources
+}
+
+// listStoppedResources leaves out the disabled ones, which HA does not recover.
+func (c *cluster) listStoppedResources() (stopped []hamodel.Resource) {
+	for _, id := range slices.Sorted(maps.Keys(c.ha.services)) {
+		if s := c.ha.services[id]; s.Wanted == "stopped" && c.locate(&s) == c.node {
+			stopped = append(stopped, *c.describeResource(&s))
+		}
+	}
+	return stopped
 }
 
 func (c *cluster) listOpenNodes() []string {
@@ -62,6 +72,7 @@ func (c *cluster) describeResource(s *service) *hamodel.Resource {
 	resource := &hamodel.Resource{ID: hamodel.ID(s.ID), StaysAway: !s.hasFailback(), Apart: map[hamodel.ID]string{}}
 	if len(partners) > 1 {
 		resource.Group = hamodel.ID(slices.Min(partners))
+		resource.Partners = c.ha.keepConfigured(partners)
 	}
 
 	for _, r := range c.ha.rules {
@@ -70,14 +81,24 @@ func (c *cluster) describeResource(s *service) *hamodel.Resource {
 		}
 	}
 
-	for _, partner := range partners {
-		for _, id := range c.ha.listRelated(partner, "negative") {
-			if other, ok := c.ha.services[id]; ok && id != partner && other.occupiesNode() {
-				resource.Apart[hamodel.ID(id)] = c.locate(&other)
-			}
+	for _, id := range c.ha.listSeparated(s.ID, partners) {
+		resource.Apart[hamodel.ID(id)] = ""
+		if other := c.ha.services[id]; other.occupiesNode() {
+			resource.Apart[hamodel.ID(id)] = c.locate(&other)
 		}
 	}
 	return resource
+}
+
+// listSeparated returns the services that HA keeps apart from one. It extends each negative rule to the partners of either side.
+func (ha *highAvailability) listSeparated(id string, partners []string) (separated []string) {
+	for _, partner := range partners {
+		separated = append(separated, ha.listRelated(partner, "negative")...)
+	}
+	for _, other := range ha.listRelated(id, "negative") {
+		separated = append(separated, ha.listPartners(other)...)
+	}
+	return slices.DeleteFunc(separated, func(other string) bool { return slices.Contains(partners, other) })
 }
 
 func (c *cluster) convertRule(r *haRule) hamodel.Rule {
@@ -91,16 +112,23 @@ func (c *cluster) convertRule(r *haRule) hamodel.Rule {
 	return rule
 }
 
-func (ha *highAvailability) listMembers(ruleName string) (members []hamodel.ID) {
+func (ha *highAvailability) listMembers(ruleName string) []hamodel.ID {
 	for _, r := range ha.rules {
-		if string(r.Name) != ruleName {
-			continue
-		}
-		for id := range strings.SplitSeq(r.Resources, ",") {
-			members = append(members, hamodel.ID(id))
+		if string(r.Name) == ruleName {
+			return ha.keepConfigured(strings.Split(r.Resources, ","))
 		}
 	}
-	return members
+	return nil
+}
+
+// keepConfigured drops the resources that were removed from HA. A rule can still name them, but a command must not.
+func (ha *highAvailability) keepConfigured(ids []string) (configured []hamodel.ID) {
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		if _, isManaged := ha.services[id]; isManaged || slices.Contains(ha.ignored, id) {
+			configured = append(configured, hamodel.ID(id))
+		}
+	}
+	return configured
 }
 
 // listLacks returns by node the storage, mapped device or replica without which a guest could not start there.
