@@ -33,7 +33,7 @@ func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, advice planner.C
 	standing, isStanding := a.findStandingAdvice(&vm, d.To)
 	d.At = time.Now()
 	d.ID = fmt.Sprintf("%s-%d", d.Host, d.At.UnixNano())
-	d.Action, d.DecidingFactor = planner.ActionMove, nil
+	d.Action, d.DecidingFactor, d.QuietUntil = planner.ActionMove, nil, time.Time{}
 	d.Reason = "an operator applied the advice: " + decisiontext.OfCause(d)
 	a.pendingAdvice.Add(1)
 	if err := a.startMigration(ctx, vm, advice.Destinations, *d, operatorName); err != nil {

@@ -119,6 +119,8 @@ type hostChecker struct {
 	// failoverKnownAt is when a check last had the result of a survey of N+1.
 	failoverKnownAt time.Time
 	proposedVM      planner.VMID // of the latest advice or request for approval
+	// waiting is what was last found of it outside quiet hours.
+	waiting findings
 }
 
 func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
@@ -192,33 +194,47 @@ func (c *hostChecker) findTiedVMs() (found findings) {
 	return found
 }
 
-func (c *hostChecker) findWaitingDecision(now *view.View) (found findings) {
+func (c *hostChecker) findWaitingDecision(now *view.View) findings {
 	latest := c.a.decisions.Latest()
 	if len(latest) == 0 {
 		return nil
 	}
-	switch decision := &latest[0].Decision; decision.Action {
-	case planner.ActionAdvise:
-		c.proposedVM = decision.VM
-		if decision.DiskAdvice != nil {
-			found.add(health.DiskAdvice, decision.DiskAdvice.String())
-			break
-		}
-		advice := "it advises migrating " + c.a.findVMName(string(decision.VM))
-		if decision.CopiesDisks {
-			advice += " with its local disks"
-		}
-		found.add(health.AdviceWaiting, advice)
-	case planner.ActionApprove:
-		c.proposedVM = decision.VM
-		found.add(health.ApprovalWaiting, "the migration of "+c.a.findVMName(string(decision.VM))+" waits for approval")
+
+	decision := &latest[0].Decision
+	switch {
+	case decision.Action != planner.ActionAdvise && decision.Action != planner.ActionApprove:
+		c.waiting = nil
+	case !c.isHeldByQuietHours(decision): // else no problem begins or ends, so that nobody is notified
+		c.proposedVM, c.waiting = decision.VM, c.describeWaiting(decision)
 	}
+
 	if c.proposedVM != "" && now.HasVMs && view.FindVM(&now.Host, c.proposedVM) == nil {
+		c.waiting = nil
 		return findings{
 			{Code: health.AdviceWaiting, IsResolved: true},
 			{Code: health.DiskAdvice, IsResolved: true},
 			{Code: health.ApprovalWaiting, IsResolved: true},
 		}
+	}
+	return slices.Clone(c.waiting)
+}
+
+func (c *hostChecker) isHeldByQuietHours(d *planner.Decision) bool {
+	now, policy := time.Now(), c.a.policy()
+	return !d.QuietUntil.IsZero() || !d.Cause.QuietUntil(now, 0, policy.FindQuietPeriods(now)).IsZero()
+}
+
+func (c *hostChecker) describeWaiting(d *planner.Decision) (found findings) {
+	name := c.a.findVMName(string(d.VM))
+	switch {
+	case d.Action == planner.ActionApprove:
+		found.add(health.ApprovalWaiting, "the migration of "+name+" waits for approval")
+	case d.DiskAdvice != nil:
+		found.add(health.DiskAdvice, d.DiskAdvice.String())
+	case d.CopiesDisks:
+		found.add(health.AdviceWaiting, "it advises migrating "+name+" with its local disks")
+	default:
+		found.add(health.AdviceWaiting, "it advises migrating "+name)
 	}
 	return found
 }

@@ -78,13 +78,13 @@ func (c *hostChecker) findSuspendedPlanning(now *view.View) (found findings) {
 
 	host, policy := now.Host, a.policy()
 	unstableFor := c.membership.measureInstability(host.View.Stable, a.hosts.List())
-	host.Paused, policy.Quiet = "", nil
+	host.Paused = ""
 	host.View.Stable = unstableFor < unstableDoubtTime
 	if len(a.hosts.ListLivePeers()) == 0 { // only an answer of a peer lowers the score
 		host.HealthScore = 0
 	}
 
-	refusals := slices.DeleteFunc(planner.CauseContention.HostRefusals(time.Now(), &host, &policy), func(r planner.Refusal) bool {
+	refusals := slices.DeleteFunc(planner.CauseContention.OperatorRefusals(time.Now(), &host, &policy), func(r planner.Refusal) bool {
 		return r.Kind == planner.RefuseMissingData && (len(host.Missing) > 0 || len(host.VMs) == 0)
 	})
 	if len(refusals) == 0 {

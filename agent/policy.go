@@ -107,15 +107,22 @@ func policyOf(c config.Config) (planner.Policy, error) {
 	for _, s := range c.Slots.Classes {
 		p.SlotClasses = append(p.SlotClasses, planner.SlotClass{Name: s.Name, VCPU: planner.Cores(s.VCPU), Memory: planner.MiB(s.MemoryMiB)})
 	}
-	for _, text := range pl.QuietHours {
-		q, err := config.ParseQuietHours(text)
-		if err != nil {
-			return p, fmt.Errorf("planner settings: %w", err)
-		}
-		p.Quiet = append(p.Quiet, planner.QuietHours(q))
-	}
-	if err := p.Validate(); err != nil {
+	var errQuiet, errBalanceQuiet error
+	p.Quiet, errQuiet = parseQuietHours(pl.QuietHours)
+	p.BalanceQuiet, errBalanceQuiet = parseQuietHours(pl.BalanceQuietHours)
+	if err := cmp.Or(errQuiet, errBalanceQuiet, p.Validate()); err != nil {
 		return p, fmt.Errorf("planner settings: %w", err)
 	}
 	return p, nil
+}
+
+func parseQuietHours(periods []string) (hours []planner.QuietHours, _ error) {
+	for _, text := range periods {
+		q, err := config.ParseQuietHours(text)
+		if err != nil {
+			return nil, err
+		}
+		hours = append(hours, planner.QuietHours(q))
+	}
+	return hours, nil
 }

@@ -15,7 +15,7 @@ type Digest struct {
 	Free     [4]uint8      // free shadow slots of each slot class, in the order of the configuration
 	Pressure uint8         // forecast p90 of CPU demand in percent of the usable CPU, at most 255
 	Incoming uint8         // leases and VMs that are being migrated to the host
-	Flags    uint8         // FlagSpreads and FlagAwaitsDrain; the other bits are reserved
+	Flags    uint8         // FlagSpreads, FlagAwaitsDrain and FlagQuiet; the other bits are reserved
 	Use      DigestUse
 }
 

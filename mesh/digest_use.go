@@ -9,6 +9,7 @@ import (
 const (
 	FlagSpreads     = 1 // the host takes VMs for evenness
 	FlagAwaitsDrain = 2 // its planned drain is near
+	FlagQuiet       = 4 // only quiet hours keep it from setting FlagSpreads
 )
 
 // DigestUse says how full a host is. The zero value is that of a host that does not tell, such as an

@@ -202,15 +202,19 @@ func (r *Round) modeOf(c *candidate) Mode {
 	return mode
 }
 
-// mayMove says whether the agent may move the candidate without asking. A follower was permitted
+// mayMove says whether the agent may move the candidate now without asking.
+func (r *Round) mayMove(c *candidate) bool { return r.isPermitted(c) && !r.waitsForQuietEnd(c) }
+
+// isPermitted is mayMove outside quiet hours.
+func (r *Round) isPermitted(c *candidate) bool {
+	return !c.cause().Restrictions().Mode || r.isAttended || r.modeOf(c) == ModeAuto || r.isApproved(c)
+}
+
+// isApproved says whether an operator has approved the candidate's migration. A follower was approved
 // together with the VM that it follows.
-func (r *Round) mayMove(c *candidate) bool {
-	if !c.cause().Restrictions().Mode || r.isAttended || c.followsApproved {
-		return true
-	}
+func (r *Round) isApproved(c *candidate) bool {
 	answer, _ := r.State.answerFor(c.VM)
-	mode := r.modeOf(c)
-	return mode == ModeAuto || mode == ModeApprove && (answer.Approve || c.duty == CauseFollow)
+	return c.followsApproved || r.modeOf(c) == ModeApprove && (answer.Approve || c.duty == CauseFollow)
 }
 
 // ruleRefusals lists the hard rules that keep a candidate on this host.
@@ -244,7 +248,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	if vm.Assumed != "" && !r.h.Draining && c.duty != CauseFollow {
 		out = append(out, refuse(RefuseMissingData, "has only an assumed demand: %s", vm.Assumed))
 	}
-	if r.h.Draining && !r.mayMove(c) { // a plan cannot wait for the operator's answer
+	if r.h.Draining && !r.isPermitted(c) { // a plan cannot wait for the operator's answer
 		out = append(out, refuse(RefuseMode, "has the mode %s, so only an operator moves it", r.modeOf(c)))
 	}
 	if c.cause().Restrictions().Cooldown && r.wishes.cooldown > 0 {

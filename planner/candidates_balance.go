@@ -63,6 +63,8 @@ type Unevenness struct {
 	// that start and stop on a peer which gives none away do not make this host wait again and again.
 	Fullest      float64   `json:"fullest_share"`
 	FullestSince time.Time `json:"fullest_since"`
+	// IsQuiet is true while mode auto waits in quiet hours. Afterwards the hosts take their turns anew.
+	IsQuiet bool `json:"quiet,omitempty"`
 }
 
 // balance is what a round knows of the hosts that take VMs for evenness. With the zero value no
@@ -91,19 +93,16 @@ func (d *Decision) IsForEvenness() bool {
 	return d.Evaluation != nil && d.MigrationCause() == CauseBalance
 }
 
-// spreadsAt says whether the host moves and takes VMs for evenness at a time.
-func (p *Policy) spreadsAt(now time.Time) bool {
-	_, isQuiet := p.quietUntil(now)
-	return p.Strategy == StrategySpread && !(isQuiet && CauseBalance.Restrictions().QuietHours)
-}
-
 // useAt returns what the host tells its peers of how full it is; nil: it does not know.
 func (h *Host) useAt(now time.Time, p *Policy) *HostUse {
 	if len(h.missingData()) > 0 {
 		return nil
 	}
 	use := h.useAtPeak()
-	use.Spreads = p.spreadsAt(now) && h.WhyClosed() == "" && h.Avoided == ""
+	if p.Strategy == StrategySpread && h.WhyClosed() == "" && h.Avoided == "" {
+		use.IsQuiet = !CauseBalance.QuietUntil(now, 0, p.FindQuietPeriods(now)).IsZero()
+		use.Spreads = !use.IsQuiet
+	}
 	use.AwaitsDrain = h.AwaitsDrain
 	return &use
 }
@@ -120,7 +119,8 @@ func (r *Round) findGap() {
 		return
 	}
 	u := Unevenness{Since: r.now, Peers: len(e.all), Fullest: fullest.Use.NeededShare(), FullestSince: r.now}
-	if earlier != nil && !earlier.Since.After(r.now) && earlier.Peers >= u.Peers {
+	u.IsQuiet = r.p.Mode == ModeAuto && r.isBalancingQuiet()
+	if earlier != nil && !earlier.Since.After(r.now) && earlier.Peers >= u.Peers && (u.IsQuiet || !earlier.IsQuiet) {
 		u.Since = earlier.Since
 		if u.Fullest > earlier.Fullest-leastProgress {
 			u.Fullest, u.FullestSince = earlier.Fullest, earlier.FullestSince
@@ -142,7 +142,7 @@ func (r *Round) comparePeers() (e balance, fullest *Peer) {
 		if peer.ID == r.h.ID || !peer.Use.isValid() || len(r.refusalsForAnyVM(peer)) > 0 {
 			continue
 		}
-		if e.all = append(e.all, peer); !peer.Use.Spreads {
+		if e.all = append(e.all, peer); !r.takesBalancing(peer.Use) {
 			continue
 		}
 		if fullest == nil || compareFullness(peer, fullest) > 0 {
@@ -234,7 +234,7 @@ func (r *Round) whyBalanceWaits(e *balance, fullest *Peer) string {
 func (r *Round) countPeersAhead(e *balance) (count int) {
 	for _, p := range e.all {
 		isAsFull := p.Use.NeededShare() >= r.use.NeededShare()-sameFullness && !r.hasMoreCoresInUse(p.Use)
-		if p.Use.Spreads && isAsFull && p.ID < r.h.ID {
+		if r.takesBalancing(p.Use) && isAsFull && p.ID < r.h.ID {
 			count++
 		}
 	}
@@ -340,7 +340,7 @@ func (s *source) balanceGain(c *candidate, there *HostUse, coresThere Cores) Cor
 // whyNotEvener says what a host's use has against a move for evenness; empty: nothing.
 func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
 	switch {
-	case !there.isValid() || !there.Spreads:
+	case !there.isValid() || !s.takesBalancing(there):
 		return "takes no VMs for load balancing"
 	case s.raisesExcess(c, there):
 		return "has too little free memory"
@@ -418,7 +418,7 @@ func (s *source) harmlessRisk() CoreSeconds { return harmlessShare * s.p.Price()
 func (s *source) noteOffers(offers []Offer) {
 	for i := range offers {
 		o := &offers[i]
-		if !o.Use.isValid() || !o.Use.Spreads {
+		if !o.Use.isValid() || !s.takesBalancing(o.Use) {
 			continue
 		}
 		s.balance.probed = append(s.balance.probed, &Peer{ID: o.Host, Use: o.Use})

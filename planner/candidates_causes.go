@@ -78,8 +78,8 @@ func (c Cause) HostRefusals(now time.Time, h *Host, p *Policy) []Refusal {
 	if applies.Pause && h.Paused != "" {
 		out = append(out, refuse(RefusePaused, "%s", h.Paused))
 	}
-	if until, isQuiet := p.quietUntil(now); applies.QuietHours && isQuiet {
-		out = append(out, refuse(RefuseQuietHours, "quiet hours: only an operator moves VMs before %s", until.Format("Mon 15:04 MST")))
+	if until := c.QuietUntil(now, 0, p.FindQuietPeriods(now)); !until.IsZero() {
+		out = append(out, refuseForQuietHours(until))
 	}
 	if c == CauseManual { // the operator judges the state of the cluster
 		return out

@@ -7,6 +7,7 @@ import (
 
 	"headroom/internal/blocker"
 	"headroom/internal/measure"
+	"headroom/internal/quiet"
 	"headroom/planner/internal/risk"
 )
 
@@ -56,6 +57,9 @@ func (d *Decision) setAdvice(why string) {
 	label := "advice only"
 	if d.CopiesDisks {
 		label = "advice that copies local disks"
+	}
+	if !d.QuietUntil.IsZero() {
+		why += "; " + quiet.DescribeWait(d.QuietUntil.Format(quiet.TimeFormat))
 	}
 	d.setAction(ActionAdvise, "%s: %s", label, why)
 }

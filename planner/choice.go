@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // Conclusion is what came of probing the candidates of one decision.
@@ -48,7 +49,8 @@ func (r *Round) Finish(probe Prober) Conclusion {
 	s.guessOthers()
 	for {
 		slices.SortStableFunc(s.options, func(a, b option) int {
-			return cmp.Or(compareFalseFirst(!a.Allowed(), !b.Allowed()), r.comparePriority(a.c, b.c), compareOptions(&a, &b))
+			return cmp.Or(compareFalseFirst(!a.Allowed(), !b.Allowed()), r.comparePriority(a.c, b.c),
+				compareFalseFirst(r.isHeldBack(&a), r.isHeldBack(&b)), compareOptions(&a, &b))
 		})
 		s.preferStandingAdvice()
 		c := s.nextToAsk()
@@ -112,6 +114,7 @@ func (s *search) askHosts(c *candidate, hosts []HostID) {
 		}
 	}
 	s.noteOffers(offers)
+	s.notePeerQuiet(offers)
 	for i := range offers {
 		s.addOption(c, s.newDestination(&offers[i]))
 	}
@@ -193,7 +196,7 @@ func (s *search) conclude() Conclusion {
 			follower := Follower{VM: vm.ID, Leader: c.VM, To: out.Decision.To, Until: s.now.Add(followTime), IsApproved: s.isAttended}
 			follower.CopiesDisks = c.needsConsent
 			follower.EndsShortage = d.Need.Overcommit == OvercommitAnywhere
-			follower.IsApproved = follower.IsApproved || c.followsApproved
+			follower.IsApproved = follower.IsApproved || s.isApproved(c)
 			learnt.followers = append(learnt.followers, follower)
 			out.Destinations = out.Destinations[:1] // they must know where to
 		}
@@ -215,7 +218,7 @@ func (s *search) conclude() Conclusion {
 // is short of something, or while another one makes room.
 func (s *search) concludeStaying(out *Conclusion) {
 	d, learnt := &out.Decision, out.lessons
-	d.CopiesDisks = false
+	d.CopiesDisks, d.QuietUntil = false, time.Time{}
 	if s.h.followsPlan() && d.RefusedKinds[RefuseConcurrency] > 0 {
 		d.setAction(ActionStay, "this host is being drained, and %s waits until its destination receives fewer VMs", d.vmLabel())
 	} else if d.Cause == CauseSpace {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/internal/blocker"
+	"headroom/internal/quiet"
 	"headroom/planner/internal/risk"
 )
 
@@ -98,6 +99,11 @@ type source struct {
 	balance balance
 	// shortPools are its storage pools that are short of space.
 	shortPools []StorageSpace
+	// quiet are its own quiet hours, and peerQuiet those for load balancing of the probed hosts.
+	quiet     quiet.Periods
+	peerQuiet map[HostID]quiet.Period
+	// isAttended is true if an operator chooses the moment: see round_attended.go.
+	isAttended bool
 	// isLean says that the terms of costs get no texts.
 	isLean bool
 }
@@ -272,6 +278,7 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 		}
 	}
 	e.Refusals = append(e.Refusals, s.addCosts(&e, c, dst)...)
+	e.Refusals = append(e.Refusals, s.refuseLateSleep(c, &e)...)
 	if needsGain {
 		s.requireGain(&e, c, dst)
 	}

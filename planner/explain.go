@@ -150,6 +150,9 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 			f.By = DecidedByMode
 			f.Otherwise = fmt.Sprintf("%s would have moved in mode auto, and stayed if the gain had been %s", label, f.describeRatio())
 		}
+		if d.Action == ActionAdvise && d.Mode == ModeAuto && !d.QuietUntil.IsZero() {
+			f.By, f.Otherwise = string(RefuseQuietHours), label+" would have moved outside quiet hours, or if an operator had approved"
+		}
 		if d.Action == ActionAdvise && d.CopiesDisks {
 			f.Otherwise = label + " would have moved if an operator had approved the copy of its local disks"
 		}

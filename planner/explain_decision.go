@@ -21,7 +21,7 @@ const (
 	ActionStay    Action = "stay"          // no VM has to move
 	ActionPlan    Action = "plan"          // a VM is to move later; only in the records of older agents
 	ActionMove    Action = "move"          // probe Candidates, and move the VM if one accepts
-	ActionAdvise  Action = "advise"        // the same, but the mode is advise
+	ActionAdvise  Action = "advise"        // the same, but the mode is advise, or quiet hours apply
 	ActionApprove Action = "wait-approval" // the same, but an operator must approve it
 	ActionFrozen  Action = "frozen"        // nothing is planned; Reason says why
 	ActionStuck   Action = "stuck"         // a VM should leave, and none can
@@ -145,6 +145,8 @@ type Decision struct {
 	PeakEndsAt time.Time `json:"peak_ends_at,omitzero"`
 	// ConfirmsAt is until when an overload that the history does not explain must last before a host with slow copies acts.
 	ConfirmsAt time.Time `json:"confirms_at,omitzero"`
+	// QuietUntil is until when quiet hours keep mode auto from starting the migration; zero: they do not.
+	QuietUntil time.Time `json:"quiet_until,omitzero"`
 
 	// VM is the one that should leave. Need is to be sent to the Candidates, after
 	// Delay. A VM without candidates is stuck.

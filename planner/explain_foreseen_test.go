@@ -224,7 +224,7 @@ func TestSlotsLeaveCapacityForTheNight(t *testing.T) {
 	}
 }
 
-// Three moves of ten minutes each must all begin before the host is frozen at 22:00.
+// Three moves of ten minutes each must all begin before quiet hours do, at 22:00.
 func TestAllForeseenMigrationsBeginBeforeQuietHours(t *testing.T) {
 	n := newNight(func(p *Policy) {
 		p.Bandwidth = 0.9 * 125e6

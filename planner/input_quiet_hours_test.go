@@ -83,11 +83,64 @@ func TestQuietHoursStopMigrationsButNoDrain(t *testing.T) {
 	q := clock(11, 13)
 	q.Days[epoch.Weekday()] = true
 	p.Quiet = []QuietHours{q}
-	if d := decide(h, peer, State{}, p); d.Action != ActionFrozen || !strings.Contains(d.Reason, "13:00") {
+	if d := decide(h, peer, State{}, p); d.Action != ActionAdvise || !strings.Contains(d.Reason, "13:00") {
 		t.Errorf("at %s: %s", epoch, explain(d))
 	}
 	h.Draining = true
 	if d := decide(h, peer, State{}, p); d.Action != ActionMove {
 		t.Errorf("a drain waits for the end of the quiet hours: %s", explain(d))
+	}
+}
+
+func TestNextQuietPeriod(t *testing.T) {
+	daily := func(from, to int) QuietHours {
+		return QuietHours{Days: [7]bool{true, true, true, true, true, true, true}, From: from * 60, To: to * 60}
+	}
+	weekend := QuietHours{Days: [7]bool{time.Saturday: true, time.Sunday: true}, To: 24 * 60}
+	friday := time.Date(2027, 1, 8, 12, 0, 0, 0, time.FixedZone("CET", 3600))
+	for want, hours := range map[string][]QuietHours{
+		"Fri 12:00 to Fri 18:00": {daily(8, 18)},
+		"Fri 22:00 to Sat 06:00": {daily(22, 6)},
+		"Sat 08:00 to Sat 12:00": {daily(8, 12)},
+		"Sat 00:00 to Mon 00:00": {weekend},
+		"Fri 22:00 to Mon 06:00": {weekend, daily(22, 6)},
+		"Fri 12:00 to Thu 00:00": {daily(0, 24)},
+	} {
+		got := findQuietPeriod(friday, hours)
+		if text := got.From.Format("Mon 15:04") + " to " + got.Until.Format("Mon 15:04"); text != want {
+			t.Errorf("%+v: %s, want %s", hours, text, want)
+		}
+	}
+}
+
+func TestQuietHoursForBalancingStopNothingElse(t *testing.T) {
+	for cause := range roundCauses {
+		w := newCauseSite(cause)
+		w.policy.BalanceQuiet = []QuietHours{{Days: [7]bool{true, true, true, true, true, true, true}, To: 24 * 60}}
+		checkMigration(t, w.round("a"), cause, cause != CauseBalance)
+	}
+}
+
+// An urgent migration starts until the last moment.
+func TestOnlyOptionalCopiesMustEndBeforeQuietHours(t *testing.T) {
+	for cause := range roundCauses {
+		w := newCauseSite(cause)
+		w.now = w.now.Truncate(time.Minute).Add(time.Minute - time.Millisecond)
+		w.policy.Quiet = []QuietHours{{Days: [7]bool{true, true, true, true, true, true, true}, From: w.now.Hour()*60 + w.now.Minute() + 1, To: 24 * 60}}
+		checkMigration(t, w.round("a"), cause, cause != CauseBalance && cause != CauseSleep)
+	}
+}
+
+func TestApprovalFromBeforeQuietHoursCounts(t *testing.T) {
+	h, peer, p := hostUnderPressure()
+	p.Mode = ModeApprove
+	asked := decide(h, peer, State{}, p)
+
+	q := clock(11, 13)
+	q.Days[epoch.Weekday()] = true
+	p.Quiet = []QuietHours{q}
+	approved := State{Answers: []Answer{{VM: asked.VM, Approve: true, Until: epoch.Add(time.Hour)}}}
+	if d := decide(h, peer, approved, p); asked.Action != ActionApprove || d.Action != ActionMove {
+		t.Errorf("after %s:\n%s", asked.Action, explain(d))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/internal/measure"
+	"headroom/internal/quiet"
 	"headroom/planner/internal/risk"
 )
 
@@ -50,6 +51,8 @@ type Offer struct {
 	MergedMemory MiB `json:"merged_memory_mib,omitempty"`
 	// Use is how full it is; nil: it is an older agent.
 	Use *HostUse `json:"use,omitempty"`
+	// BalanceQuiet is the current or the next period in which it takes no VMs for automatic load balancing.
+	BalanceQuiet quiet.Period `json:"balance_quiet,omitzero"`
 	// CPU is the joint demand at the destination without the VM.
 	CPU Demand `json:"cpu"`
 	// Disk and Network are the joint traffic at the destination, if TrafficLimits has a
@@ -170,6 +173,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	o.Refusals = append(o.Refusals, h.memoryRefusals(&need)...)
 	o.OwnCoreSpeed, o.Thresholds, o.DiskCopySpeed = h.CoreSpeed, h.Thresholds, h.DiskCopySpeed
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
+	o.BalanceQuiet = p.FindQuietPeriods(now).Balancing
 	h = h.withoutVM(need.MakesRoomFor)
 	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))
 	d := loads.demands()

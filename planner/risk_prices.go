@@ -22,6 +22,8 @@ type HostUse struct {
 	// Spreads says that it takes VMs for evenness: its strategy is StrategySpread, and it has no
 	// quiet hour.
 	Spreads bool `json:"spreads,omitempty"`
+	// IsQuiet says that only quiet hours make Spreads false. The host still takes what an operator approves.
+	IsQuiet bool `json:"quiet,omitempty"`
 	// AwaitsDrain is Host.AwaitsDrain.
 	AwaitsDrain bool `json:"awaits_drain,omitempty"`
 }
@@ -42,7 +44,7 @@ func (u *HostUse) isValid() bool {
 		isAmount(float64(u.Needed)) && isAmount(float64(u.LargestVM)) && isAmount(u.CPUShare)
 }
 
-// Use returns how full the host is, without HostUse.Spreads and AwaitsDrain.
+// Use returns how full the host is, without HostUse.Spreads, IsQuiet and AwaitsDrain.
 func (h *Host) Use() HostUse {
 	usable, used := h.usableCapacity(), Capacity{}
 	var needed MiB

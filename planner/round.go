@@ -36,9 +36,7 @@ type Round struct {
 	stay       Decision    // what remains if none of them leaves
 
 	completePeers func() // nil unless the round is lean
-	// isAttended is true if an operator chooses the moment: see round_attended.go. onlyTo is the destination that is under review.
-	isAttended bool
-	onlyTo     HostID
+	onlyTo        HostID // the destination that is under review
 }
 
 // BeginRound begins a round of host h. It draws random numbers from rng alone, so the same
@@ -69,6 +67,7 @@ func newRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand
 	h.UnmetNeeds = FreshUnmetNeeds(h.UnmetNeeds, now, p)
 	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return n.Tentative })
 	r := &Round{source: newLeanSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng, completePeers: completePeers}
+	r.quiet = p.FindQuietPeriods(now)
 	if r.isLean = completePeers != nil; !r.isLean || r.wishes.high > 0 {
 		r.addOutlook()
 	}
@@ -176,8 +175,12 @@ func (r *Round) hasDuties() bool {
 
 // WhyFrozen lists the reasons why a host plans nothing now.
 func WhyFrozen(now time.Time, h Host, p Policy) (reasons []string) {
-	// Outside a drain, a pause and quiet hours apply alike to all causes that a round decides.
-	for _, refusal := range cmp.Or(h.drainCause(), CauseContention).HostRefusals(now, &h, &p) {
+	// Outside a drain, a pause applies alike to all causes that a round decides, and quiet hours leave it its advice.
+	refusals := CauseContention.OperatorRefusals(now, &h, &p)
+	if h.Draining {
+		refusals = h.drainCause().HostRefusals(now, &h, &p)
+	}
+	for _, refusal := range refusals {
 		reasons = append(reasons, refusal.Text)
 	}
 	return reasons
@@ -368,8 +371,10 @@ func (r *Round) applyMode(d *Decision, c *candidate, e *Evaluation) {
 		d.setAction(ActionMove, "%s", why)
 		return
 	}
-	d.Mode = r.modeOf(c)
-	switch may := r.mayMove(c); {
+	d.Mode, d.QuietUntil = r.modeOf(c), r.findQuietWait(c, d.Cause, e)
+	switch may := r.isPermitted(c); {
+	case !d.QuietUntil.IsZero() && !r.isAttended:
+		d.setAdvice(why)
 	case may && d.Mode != ModeAuto && !r.isAttended:
 		d.setAction(ActionMove, "approved by the operator: %s", why)
 	case may:

@@ -11,7 +11,7 @@ import (
 
 // Attended has the inputs of a round for which an operator gives permission and chooses the moment. Such a round
 // weighs migrations as mode auto does. But it does not wait for an imbalance or an overload to last, for a fuller
-// host or for a calm VM.
+// host, for a calm VM or for the end of quiet hours.
 type Attended struct {
 	Now    time.Time
 	Host   Host
@@ -114,7 +114,7 @@ func (c *candidate) hasVM(id VMID) bool {
 }
 
 func (r *Round) listSourceRefusals() []Refusal {
-	out := refusalList(CauseContention.HostRefusals(r.now, r.h, r.p))
+	out := refusalList(CauseContention.OperatorRefusals(r.now, r.h, r.p))
 	name := r.h.displayName()
 	out.addIf(r.h.Draining, RefuseDraining, "%s is being drained", name)
 	out.addIf(len(r.h.Outgoing) >= r.outgoingLimit(), RefuseConcurrency, "another migration from %s is under way", name)

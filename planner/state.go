@@ -234,7 +234,7 @@ func (r *Round) ReplaceAdvice(own Conclusion, step *Decision) Conclusion {
 }
 
 func (r *Round) isAdvised(c *candidate) bool {
-	return c.VM == r.State.AdvisedVM && r.modeOf(c) != ModeAuto && !r.h.Draining
+	return c.VM == r.State.AdvisedVM && (r.modeOf(c) != ModeAuto || r.waitsForQuietEnd(c)) && !r.h.Draining
 }
 
 // preferStandingAdvice puts the standing advice first among the sorted options, if it is still valid.

@@ -63,6 +63,8 @@ type PlanStep struct {
 	DowntimeMS float64 `json:"downtime_ms"`
 	// AdviseOnly is why headroom cannot make this migration itself; empty: it can.
 	AdviseOnly string `json:"advise_only,omitempty"`
+	// QuietUntil is until when, at least, mode auto waits because of quiet hours. An approval starts the step at once.
+	QuietUntil time.Time `json:"quiet_until,omitzero"`
 }
 
 // PlannedHost is a host before the first step of a plan and after the last.

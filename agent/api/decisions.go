@@ -38,6 +38,8 @@ type Decision struct {
 	Relieves Resource `json:"relieves,omitempty"`
 	// CopiesDisks is true if approving the migration is the consent to copy local disks.
 	CopiesDisks bool `json:"copies_disks,omitempty"`
+	// QuietUntil is until when, at least, mode auto waits because of quiet hours. The action is then advise, in every mode.
+	QuietUntil time.Time `json:"quiet_until,omitzero"`
 	// Repeats counts the further rounds with the same result. LastAt is the time of the
 	// last one.
 	Repeats      int        `json:"repeats"`

@@ -2622,6 +2622,10 @@ components:
         copies_disks:
           description: copies_disks is true if approving the migration is the consent to copy local disks.
           type: boolean
+        quiet_until:
+          description: quiet_until is until when, at least, mode auto waits because of quiet hours. The action is then advise, in every mode.
+          format: date-time
+          type: string
         repeats:
           description: repeats counts the further rounds with the same result. last_at is the time of the last one.
           type: integer
@@ -3773,6 +3777,14 @@ components:
           type: array
         takes_no_vms:
           description: why it has withdrawn its slots
+          type: string
+        quiet_until:
+          description: quiet_until is until when, at least, the present quiet hours stop all automatic migrations.
+          format: date-time
+          type: string
+        balance_quiet_until:
+          description: balance_quiet_until is the same for load balancing.
+          format: date-time
           type: string
         avoided:
           description: avoided is why it takes no VMs for load balancing or packing.
@@ -5723,6 +5735,10 @@ components:
           type: number
         advise_only:
           description: 'advise_only is why headroom cannot make this migration itself; empty: it can.'
+          type: string
+        quiet_until:
+          description: quiet_until is until when, at least, mode auto waits because of quiet hours. An approval starts the step at once.
+          format: date-time
           type: string
       required:
       - move

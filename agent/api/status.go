@@ -173,6 +173,10 @@ type Host struct {
 	// has withdrawn its slots.
 	Frozen     []string `json:"frozen,omitempty"`
 	TakesNoVMs string   `json:"takes_no_vms,omitempty"` // why it has withdrawn its slots
+	// QuietUntil is until when, at least, the present quiet hours stop all automatic migrations.
+	QuietUntil time.Time `json:"quiet_until,omitzero"`
+	// BalanceQuietUntil is the same for load balancing.
+	BalanceQuietUntil time.Time `json:"balance_quiet_until,omitzero"`
 	// Avoided is why it takes no VMs for load balancing or packing.
 	Avoided  string   `json:"avoided,omitempty"`
 	Forecast Forecast `json:"forecast"`

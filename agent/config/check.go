@@ -330,12 +330,17 @@ func (k *checker) checkPacing(p Planner) {
 	k.checkDuration("planner.max_digest_age", p.MaxDigestAge, time.Second, time.Hour)
 	k.checkDuration("planner.max_offer_age", p.MaxOfferAge, time.Second, 5*time.Minute)
 	k.checkDuration("planner.max_rtt", p.MaxRTT, 0, 10*time.Second)
-	if len(p.QuietHours) > 16 {
-		k.addProblem("planner.quiet_hours", fmt.Sprintf("%d times", len(p.QuietHours)), "give at most 16")
+	k.checkQuietHours("planner.quiet_hours", p.QuietHours)
+	k.checkQuietHours("planner.balance_quiet_hours", p.BalanceQuietHours)
+}
+
+func (k *checker) checkQuietHours(key string, periods []string) {
+	if len(periods) > 16 {
+		k.addProblem(key, fmt.Sprintf("%d times", len(periods)), "give at most 16")
 	}
-	for i, text := range p.QuietHours {
+	for i, text := range periods {
 		if _, err := ParseQuietHours(text); err != nil {
-			k.addProblem(fmt.Sprintf("planner.quiet_hours[%d]", i), err.Error(), "correct it")
+			k.addProblem(fmt.Sprintf("%s[%d]", key, i), err.Error(), "correct it")
 		}
 	}
 }

@@ -154,7 +154,8 @@ type Planner struct {
 	MaxOfferAge    Duration `toml:"max_offer_age"`
 	MaxRTT         Duration `toml:"max_rtt"`
 
-	QuietHours []string `toml:"quiet_hours"`
+	QuietHours        []string `toml:"quiet_hours"`
+	BalanceQuietHours []string `toml:"balance_quiet_hours"`
 
 	Bandwidth     float64  `toml:"bandwidth_bytes_per_s"`
 	DirtyShare    float64  `toml:"dirty_share_per_s"`

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// QuietPeriod is one element of planner.quiet_hours. From and To are minutes of the day;
+// QuietPeriod is one element of planner.quiet_hours or balance_quiet_hours. From and To are minutes of the day;
 // a To before From is on the next day. Days has the days on which it begins, from Sunday.
 type QuietPeriod struct {
 	Days     [7]bool

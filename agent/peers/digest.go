@@ -37,6 +37,9 @@ func (c *Cluster) PublishDigest(host planner.Host, hasVMs bool, now time.Time) {
 		if u.Spreads {
 			d.Flags |= mesh.FlagSpreads
 		}
+		if u.IsQuiet {
+			d.Flags |= mesh.FlagQuiet
+		}
 		if u.AwaitsDrain {
 			d.Flags |= mesh.FlagAwaitsDrain
 		}
@@ -89,7 +92,7 @@ func useOf(d *mesh.Digest) *planner.HostUse {
 	}
 	return &planner.HostUse{Usable: planner.MiB(u.Usable.MiB()), Allocated: planner.MiB(u.Allocated.MiB()),
 		Needed: planner.MiB(u.Needed.MiB()), LargestVM: planner.MiB(u.LargestVM.MiB()), CPUShare: float64(u.CPUShare) / 100,
-		Spreads: d.Flags&mesh.FlagSpreads != 0, AwaitsDrain: d.Flags&mesh.FlagAwaitsDrain != 0}
+		Spreads: d.Flags&mesh.FlagSpreads != 0, IsQuiet: d.Flags&mesh.FlagQuiet != 0, AwaitsDrain: d.Flags&mesh.FlagAwaitsDrain != 0}
 }
 
 // maxPoolsTag bounds the list of storage pools in a tag, in bytes. All tags of a host

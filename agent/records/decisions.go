@@ -110,7 +110,8 @@ func (l *Decisions) Add(d planner.Decision) (isNew bool) {
 // hasSameResult reports whether b only repeats a. A migration never does.
 func hasSameResult(a, b *planner.Decision) bool {
 	return a.Action == b.Action && a.VM == b.VM && a.To == b.To && a.CopiesDisks == b.CopiesDisks && a.Action != planner.ActionMove &&
-		(len(a.Inputs.Missing) == 0) == (len(b.Inputs.Missing) == 0) && a.SitsOutPeak() == b.SitsOutPeak()
+		(len(a.Inputs.Missing) == 0) == (len(b.Inputs.Missing) == 0) && a.SitsOutPeak() == b.SitsOutPeak() &&
+		a.QuietUntil.Equal(b.QuietUntil)
 }
 
 // save writes a decision to the store. The caller holds l.mu.

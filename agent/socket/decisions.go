@@ -49,7 +49,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 	out := api.Decision{
 		ID: records.ShortID(d.ID), At: d.At.UTC(), LastAt: r.LastAt.UTC(), Repeats: r.Repeats, Action: string(d.Action),
 		VM: string(d.VM), VMName: d.VMName, From: s.opts.Name, Reason: d.Reason, Counterfactual: d.Counterfactual, Considered: []api.Considered{},
-		Answer: r.Answer, Purpose: api.Purpose(d.MigrationCause()), CopiesDisks: d.CopiesDisks,
+		Answer: r.Answer, Purpose: api.Purpose(d.MigrationCause()), CopiesDisks: d.CopiesDisks, QuietUntil: d.QuietUntil.UTC(),
 	}
 	if d.To != "" {
 		out.To = s.hostName(d.To)

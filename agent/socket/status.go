@@ -185,7 +185,12 @@ func (s *Source) hostStatus(v *View, outlook planner.Outlook) api.Host {
 	out.Resources = describePools(v.Resources.Pools)
 	addPresentShortage(&out, usable+float64(host.YieldingCores))
 	out.Avoided = host.Avoided
-	out.Frozen, out.TakesNoVMs = planner.WhyFrozen(time.Now(), v.Host, s.opts.Policy()), host.ArrivalsFail
+
+	now, policy := time.Now(), s.opts.Policy()
+	out.Frozen, out.TakesNoVMs = planner.WhyFrozen(now, v.Host, policy), host.ArrivalsFail
+	periods := policy.FindQuietPeriods(now)
+	out.QuietUntil = periods.All.HoldsUntil(now, 0).UTC()
+	out.BalanceQuietUntil = periods.Balancing.HoldsUntil(now, 0).UTC()
 	return out
 }
 

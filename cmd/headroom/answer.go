@@ -42,8 +42,8 @@ step again, and drops it if it is no longer allowed or worthwhile. A failed migr
 Ctrl-C stops the rest. The exit status is 0 only if all steps have migrated. Steps of other
 hosts need an operator certificate.
 
-Otherwise give the name of a VM, or the ID of a decision. In mode advise, that migration
-gets the same check, and starts at once.
+Otherwise give the name of a VM, or the ID of a decision. In mode advise and in quiet
+hours, that migration gets the same check, and starts at once.
 
 In mode approve, the next planning round checks the migration again. It starts if it is
 still worthwhile, no rule forbids it and a host accepts the VM. That host may differ from

@@ -31,7 +31,7 @@ planning round whether a VM should move. Rounds with the same result are one lin
 Actions:
   stay           no VM has to move
   move           a VM moves
-  advise         a VM should move, but the agent runs in mode advise
+  advise         a VM should move, but mode advise or quiet hours leave that to you
   wait-approval  a VM should move and waits for ` + "`headroom approve`" + `
   stuck          a VM should move, but no host has capacity for it
   frozen         the agent may not move VMs; the reason says why`,

@@ -90,8 +90,12 @@ func describePlanning(s *api.Status) string {
 	switch {
 	case !s.Ready:
 		return "frozen: " + strings.Join(s.NotReady, "; ")
-	case len(s.Host.Frozen) > 0: // nothing is wrong, as in quiet hours
+	case len(s.Host.Frozen) > 0: // nothing is wrong, as during a pause
 		return "frozen: " + strings.Join(s.Host.Frozen, "; ")
+	case !s.Host.QuietUntil.IsZero():
+		return "ready; " + display.QuietWait(s.Host.QuietUntil)
+	case !s.Host.BalanceQuietUntil.IsZero():
+		return "ready; for load balancing, " + display.QuietWait(s.Host.BalanceQuietUntil)
 	}
 	return "ready"
 }

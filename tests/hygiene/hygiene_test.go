@@ -146,10 +146,11 @@ var onlyImports = map[string][]string{
 		commandParts + "actions", "headroom/internal/rebootcheck"},
 	"cmd/headroom/internal/text/clustertext": {"headroom/agent/api", "headroom/agent/names", commandParts + "text/display", commandParts + "actions",
 		"headroom/internal/verdict", "headroom/internal/migrationcause"},
-	"cmd/headroom/internal/actions":      {"headroom/agent/api", commandParts + "text/display", commandParts + "allhosts", "headroom/internal/terraform"},
-	"cmd/headroom/internal/allhosts":     {"headroom/agent/api"},
-	"cmd/headroom/internal/weblogin":     {},
-	"cmd/headroom/internal/text/display": {"headroom/agent/api", "headroom/agent/units", "headroom/internal/plural", "headroom/internal/verdict"},
+	"cmd/headroom/internal/actions":  {"headroom/agent/api", commandParts + "text/display", commandParts + "allhosts", "headroom/internal/terraform"},
+	"cmd/headroom/internal/allhosts": {"headroom/agent/api"},
+	"cmd/headroom/internal/weblogin": {},
+	"cmd/headroom/internal/text/display": {"headroom/agent/api", "headroom/agent/units", "headroom/internal/plural", "headroom/internal/quiet",
+		"headroom/internal/verdict"},
 }
 
 // bannedInPure lists the standard packages that the pure folders predict and planner must

@@ -67,8 +67,8 @@ func listPurposes(migrations []api.Migration) (purposes []api.Purpose) {
 	return purposes
 }
 
-// beginAutomaticSleep returns a host that has just begun to empty itself, at 1 Gbit/s.
-func beginAutomaticSleep(s *Site) (h *Host) {
+// beginSlowPacking starts three hosts, of which one can sleep, at 1 Gbit/s.
+func beginSlowPacking(s *Site) {
 	s.World.BytesPerSecond, s.Config.Planner.Bandwidth = 110e6, 110e6
 	var hosts []HostSpec
 	for _, name := range []string{"hv1", "hv2", "hv3"} {
@@ -77,6 +77,11 @@ func beginAutomaticSleep(s *Site) (h *Host) {
 		hosts = append(hosts, spec)
 	}
 	s.BeginPacking(hosts)
+}
+
+// beginAutomaticSleep returns a host that has just begun to empty itself.
+func beginAutomaticSleep(s *Site) (h *Host) {
+	beginSlowPacking(s)
 	if !s.Await(time.Hour, func() bool {
 		for _, h = range s.Hosts {
 			if h.askPower().State == api.PowerEmptying {
@@ -90,29 +95,30 @@ func beginAutomaticSleep(s *Site) (h *Host) {
 	return h
 }
 
-// Nobody has ordered this drain, so quiet hours apply to it.
+// Nobody has ordered this drain, so quiet hours apply to it. It takes about seven minutes, and can begin after twenty.
 func TestAutomaticSleepKeepsQuietHours(t *testing.T) {
 	require.Time(t)
-	Run(t, "auto", func(s *Site) {
-		quiet := time.Now().Add(22 * time.Minute)
-		s.Config.Planner.QuietHours = []string{quiet.Format("15:04") + "-" + quiet.Add(8*time.Hour).Format("15:04")}
-		beginAutomaticSleep(s)
-		s.T.Logf("the host begins %s before quiet hours", time.Until(quiet))
-		var migrations []api.Migration
-		s.beforeOff = func(*Host) { migrations = s.ListMigrations() }
-		if s.Pass(30 * time.Minute); migrations == nil {
-			migrations = s.ListMigrations()
-		}
-		late := 0
-		for _, m := range migrations {
-			if m.Started.After(quiet) {
-				late++
+	for delay, sleeps := range map[time.Duration]bool{22 * time.Minute: false, 45 * time.Minute: true} {
+		Run(t, "auto", func(s *Site) {
+			s.Config.Planner.QuietHours, _ = quietHours(delay)
+			quiet := time.Now().Add(delay)
+			beginSlowPacking(s)
+			var migrations []api.Migration
+			s.beforeOff = func(*Host) { migrations = s.ListMigrations() }
+			if s.Pass(time.Until(quiet) + 10*time.Minute); migrations == nil {
+				migrations = s.ListMigrations()
 			}
-		}
-		if late > 0 {
-			s.T.Errorf("%d of %d migrations begin in quiet hours", late, len(migrations))
-		}
-	})
+
+			if slices.ContainsFunc(s.Hosts, (*Host).IsOff) != sleeps || len(migrations) > 0 != sleeps {
+				s.T.Errorf("with quiet hours after %s: %d migrations, want a sleeping host: %t", delay, len(migrations), sleeps)
+			}
+			for _, m := range migrations {
+				if m.Ended.After(quiet) {
+					s.T.Errorf("%s switched over in quiet hours", m.VMName)
+				}
+			}
+		})
+	}
 }
 
 // Nor may it move a VM that only an operator may move.

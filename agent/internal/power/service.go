@@ -112,6 +112,8 @@ type status struct {
 	maySleep  bool
 	whyAwake  string
 	isAdvised bool
+	// isAnnounced is true once the event for that advice has been published.
+	isAnnounced bool
 }
 
 var _ api.PowerSource = (*Service)(nil)

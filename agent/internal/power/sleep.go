@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/orders"
+	"headroom/internal/quiet"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -61,12 +62,13 @@ func (s *Service) tendSleep(ctx context.Context) {
 	pause := weighRounds * s.opts.Round
 	s.weighAt = time.Now().Add(pause + rand.N(pause/8))
 	plan, _ := s.chooseSleepingHost(ctx)
-	switch wasAdvised := next.isAdvised; {
+	switch {
 	case plan.Why != "":
-		next.whyAwake, next.isAdvised = plan.Why, false
+		next.whyAwake, next.isAdvised, next.isAnnounced = plan.Why, false, false
 	case !isAuto:
 		next.whyAwake, next.isAdvised = fmt.Sprintf("its mode is %s: `headroom power sleep` puts it to sleep", s.opts.Policy().Mode), true
-		if !wasAdvised {
+		if !next.isAnnounced && !s.isInQuietHours() {
+			next.isAnnounced = true
 			s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" could sleep, and "+next.whyAwake)
 		}
 	default:
@@ -107,10 +109,26 @@ func (s *Service) whyRestricted(isAuto bool) string {
 			return h.VMs[i].Name + " has migrated twice within the last hour"
 		}
 	}
-	if refusals := planner.CauseSleep.HostRefusals(now, &h, &p); len(refusals) > 0 {
+	if refusals := planner.CauseSleep.OperatorRefusals(now, &h, &p); len(refusals) > 0 {
 		return refusals[0].Text
 	}
+	if until := planner.CauseSleep.QuietUntil(now, predictDrainTime(&h, p), p.FindQuietPeriods(now)); isAuto && !until.IsZero() {
+		return quiet.DescribeWait(until.Format(quiet.TimeFormat))
+	}
 	return ""
+}
+
+// predictDrainTime returns how long the copies of all VMs take, one after another.
+func predictDrainTime(h *planner.Host, p planner.Policy) (sum time.Duration) {
+	for i := range h.VMs {
+		sum += planner.PredictCopy(h.VMs[i], h.Learned, "", p).CopyTime
+	}
+	return sum
+}
+
+func (s *Service) isInQuietHours() bool {
+	now, p := time.Now(), s.opts.Policy()
+	return !planner.CauseSleep.QuietUntil(now, 0, p.FindQuietPeriods(now)).IsZero()
 }
 
 func hasMovedTwiceLately(vm *planner.VM) bool {

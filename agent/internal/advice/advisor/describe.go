@@ -11,14 +11,21 @@ import (
 	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/internal/thishost/view"
 	"headroom/internal/natural"
+	"headroom/internal/quiet"
 	"headroom/planner"
 )
 
 func describePlan(result *clusterplan.Plan, replies snapshotReplies) api.ClusterPlan {
 	plan := api.ClusterPlan{At: time.Now().UTC(), Steps: []api.PlanStep{}, Hosts: []api.PlannedHost{}, Missing: replies.ListMissing(),
 		LosesFailover: result.WhyLosesFailover, IsTruncated: result.IsTruncated}
+	periods := map[planner.HostID]quiet.Periods{}
+	for _, s := range replies.ListAnswers() {
+		periods[s.Host.ID] = s.Quiet
+	}
 	for i := range result.Steps {
-		plan.Steps = append(plan.Steps, describeStep(&result.Steps[i], result.After))
+		step := describeStep(&result.Steps[i], result.After)
+		step.QuietUntil = findQuietEnd(plan.At, &result.Steps[i], periods)
+		plan.Steps = append(plan.Steps, step)
 	}
 	plan.ID = api.PlanID(plan.ListMoves())
 	for _, s := range replies.ListAnswers() {
@@ -56,6 +63,25 @@ func describeStep(s *clusterplan.Step, hosts map[planner.HostID]*planner.Host) a
 		step.AdviseOnly = cmp.Or(step.AdviseOnly, hostcall.CleanText(findForbidden(vm), hostcall.MaxText))
 	}
 	return step
+}
+
+// findQuietEnd returns until when quiet hours keep mode auto from starting a step; zero: they do not, or it always
+// needs approval.
+func findQuietEnd(now time.Time, s *clusterplan.Step, periods map[planner.HostID]quiet.Periods) time.Time {
+	if s.Repair != "" || s.CopiesDisks {
+		return time.Time{}
+	}
+
+	var copyTime time.Duration
+	for _, predicted := range s.Copies {
+		copyTime += predicted.CopyTime
+	}
+
+	until := s.Cause.QuietUntil(now, copyTime, periods[s.From])
+	if s.Cause == planner.CauseBalance {
+		until = quiet.Later(until, s.Cause.QuietUntil(now, copyTime, periods[s.To]))
+	}
+	return until.UTC()
 }
 
 func finiteOrZero(value planner.CoreSeconds) float64 {

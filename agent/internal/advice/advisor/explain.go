@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/internal/quiet"
 	"headroom/planner"
 )
 
@@ -36,5 +37,16 @@ func (a *Advisor) ExplainVM(ctx context.Context, vm *planner.VM) *api.PlannedVM 
 		because = ", because " + hostcall.CleanText(plan.Why, hostcall.MaxText)
 	}
 	out.Summary = fmt.Sprintf("Step %d of %d in plan %s: migrate %s to %s%s.", out.Step, len(plan.Migrations), out.ID, vm.Name, out.To, because)
+	out.Summary += a.describeQuietWait(m)
 	return out
+}
+
+// describeQuietWait returns a further sentence if this host's present quiet hours hold back a step.
+func (a *Advisor) describeQuietWait(m *api.PlanMove) string {
+	now, policy := time.Now(), a.opts.View.Policy()
+	until := planner.Cause(m.Purpose).QuietUntil(now, 0, policy.FindQuietPeriods(now))
+	if until.IsZero() || m.Repair != "" || m.CopiesDisks {
+		return ""
+	}
+	return " Without an approval, " + quiet.DescribeWait(until.Format(quiet.TimeFormat)) + "."
 }

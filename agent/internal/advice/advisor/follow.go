@@ -63,7 +63,8 @@ func (a *Advisor) adoptStep(ctx context.Context, round *planner.Round, own plann
 	}
 	first := toPlannedMigration(migrations[0])
 	step, refusals := a.prepareReview(ctx, first).Review(first.VM, first.To)
-	if len(refusals) > 0 || step.Decision.Mode != planner.ModeAdvise { // it depends on an earlier step, or is no longer valid
+	isAdvice := step.Decision.Mode == planner.ModeAdvise || !step.Decision.QuietUntil.IsZero()
+	if len(refusals) > 0 || !isAdvice { // it depends on an earlier step, or is no longer valid
 		return round.ReplaceAdvice(own, nil), true
 	}
 	return round.ReplaceAdvice(own, &step.Decision), isUrgent

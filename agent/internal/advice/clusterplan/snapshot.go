@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/quiet"
 	"headroom/planner"
 )
 
@@ -17,22 +18,21 @@ type Snapshot struct {
 	RTTs map[planner.HostID]time.Duration `json:"rtts_ns,omitempty"`
 	// Frozen is why none of its VMs is planned for; empty: they are.
 	Frozen string `json:"frozen,omitempty"`
+	// Quiet changes no step of a plan. An agent of release 0.8.0 or earlier is frozen in its quiet hours instead.
+	Quiet quiet.Periods `json:"quiet,omitzero"`
 }
 
 // NewSnapshot describes a host as it will be once its running migrations have ended.
 func NewSnapshot(now time.Time, h planner.Host, peers []planner.Peer, state planner.State, p planner.Policy) *Snapshot {
-	s := &Snapshot{Policy: p, RTTs: map[planner.HostID]time.Duration{}}
+	s := &Snapshot{Policy: p, Quiet: p.FindQuietPeriods(now), RTTs: map[planner.HostID]time.Duration{}}
 	s.State = trimState(state)
 	for _, peer := range peers {
 		if peer.RTTKnown {
 			s.RTTs[peer.ID] = peer.RTT
 		}
 	}
-	for _, refusal := range slices.Backward(planner.CauseBalance.HostRefusals(now, &h, &p)) {
+	for _, refusal := range slices.Backward(planner.CauseBalance.OperatorRefusals(now, &h, &p)) {
 		s.Frozen = refusal.Text
-		if refusal.Kind == planner.RefuseQuietHours { // only this host knows its time zone
-			h.Avoided = refusal.Text
-		}
 	}
 	if h.Draining {
 		s.Frozen = "it is being drained, which also suspends load balancing"

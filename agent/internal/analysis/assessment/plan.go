@@ -10,7 +10,9 @@ import (
 )
 
 func listAdvisedSteps(plan *api.ClusterPlan) []api.PlanStep {
-	return slices.DeleteFunc(slices.Clone(plan.Steps), func(s api.PlanStep) bool { return planner.Mode(s.Mode) == planner.ModeAuto })
+	return slices.DeleteFunc(slices.Clone(plan.Steps), func(s api.PlanStep) bool {
+		return planner.Mode(s.Mode) == planner.ModeAuto && s.QuietUntil.IsZero()
+	})
 }
 
 // FindPlannedStays returns the VMs that a plan advises migrating, for the whole period.

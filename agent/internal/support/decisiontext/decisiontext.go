@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/internal/measure"
+	"headroom/internal/quiet"
 	"headroom/planner"
 )
 
@@ -22,6 +23,10 @@ func OfDecision(d *planner.Decision, to string) string {
 	case planner.ActionAdvise:
 		if d.CopiesDisks {
 			return fmt.Sprintf("Advice, which needs approval because it copies local disks: migrate %s, because %s.", describeMigration(d, to), OfCause(d))
+		}
+		if d.Mode != planner.ModeAdvise && !d.QuietUntil.IsZero() {
+			return fmt.Sprintf("Advice: migrate %s, because %s. Without an approval, %s.", describeMigration(d, to), OfCause(d),
+				quiet.DescribeWait(d.QuietUntil.UTC().Format(quiet.TimeFormat)))
 		}
 		return fmt.Sprintf("Advice, not applied in mode advise: migrate %s, because %s.", describeMigration(d, to), OfCause(d))
 	case planner.ActionApprove:

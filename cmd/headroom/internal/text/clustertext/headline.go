@@ -200,9 +200,12 @@ func tellContention(c *api.Cluster, h *display.Host, now time.Time) (Headline, b
 		out.Action = "Nothing moves, because migrations are paused."
 	case d.Action == "advise":
 		out.Action = "Move " + describeProposal(d) + describeOtherRelief(d, v) + "."
-		if d.CopiesDisks {
+		switch {
+		case d.CopiesDisks:
 			out.Detail += " Copying the disks needs your approval in every mode."
-		} else {
+		case !d.QuietUntil.IsZero():
+			out.Detail += " Without your approval, " + display.QuietWait(d.QuietUntil) + "."
+		default:
 			out.Detail += " headroom only advises: in mode advise it migrates nothing automatically."
 		}
 		out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Action: actions.Approve, Host: h.Name, What: d.ID})

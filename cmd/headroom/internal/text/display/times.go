@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"headroom/agent/units"
+	"headroom/internal/quiet"
 )
 
 // Seconds returns a length of time with as many digits as one can use: "80 ms", "1.5 s", "45 s", "2m30s".
@@ -53,6 +54,9 @@ func Clock(t, now time.Time) string {
 	}
 	return t.Local().Format("Mon 15:04")
 }
+
+// QuietWait says until when quiet hours hold back mode auto, as a clause.
+func QuietWait(until time.Time) string { return quiet.DescribeWait(Clock(until, time.Now())) }
 
 // When returns a time as it stands in a sentence.
 func When(t, now time.Time) string {

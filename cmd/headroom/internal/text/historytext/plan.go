@@ -34,9 +34,9 @@ func DescribePlan(p *api.ClusterPlan) Plan {
 	return out
 }
 
-// AwaitsOperator reports whether a plan has a step that no host will make by itself.
+// AwaitsOperator reports whether a plan has a step that no host will make by itself now.
 func AwaitsOperator(p *api.ClusterPlan) bool {
-	return p != nil && slices.ContainsFunc(p.Steps, func(s api.PlanStep) bool { return s.Mode != "auto" })
+	return p != nil && slices.ContainsFunc(p.Steps, func(s api.PlanStep) bool { return s.Mode != "auto" || !s.QuietUntil.IsZero() })
 }
 
 func summarisePlan(p *api.ClusterPlan) string {
@@ -105,6 +105,9 @@ func listPlanNotes(p *api.ClusterPlan) (notes []string) {
 	if p.Note != "" {
 		notes = append(notes, p.Note+".")
 	}
+	if note := describeQuietSteps(p.Steps); note != "" {
+		notes = append(notes, note)
+	}
 	if p.LosesFailover != "" {
 		notes = append(notes, p.LosesFailover+". Relieving a shortage and satisfying a rule have priority over that.")
 	}
@@ -137,6 +140,21 @@ func listPlanNotes(p *api.ClusterPlan) (notes []string) {
 		notes = append(notes, "The search has reached its limit. Apply these steps, and then plan again.")
 	}
 	return notes
+}
+
+// describeQuietSteps names the earliest end of the quiet hours that hold back steps; empty: none do.
+func describeQuietSteps(all []api.PlanStep) string {
+	held := slices.DeleteFunc(slices.Clone(all), func(s api.PlanStep) bool { return s.QuietUntil.IsZero() })
+	if len(held) == 0 {
+		return ""
+	}
+
+	which := "this plan"
+	if len(held) < len(all) {
+		which = fmt.Sprintf("%d of the %d steps", len(held), len(all))
+	}
+	first := slices.MinFunc(held, func(a, b api.PlanStep) int { return a.QuietUntil.Compare(b.QuietUntil) })
+	return fmt.Sprintf("For %s, %s. An approved step starts at once.", which, display.QuietWait(first.QuietUntil))
 }
 
 func isOverloaded(l api.PlannedLoad) bool {

@@ -1,0 +1,98 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"headroom/internal/quiet"
+)
+
+// QuietHours is a time in which only an operator moves VMs, by the host's clock. If To is
+// not after From, it ends on the next day.
+type QuietHours struct {
+	Days     [7]bool // on which it begins, by time.Weekday
+	From, To int     // minutes since midnight, up to 24:00
+}
+
+// Until returns when the quiet hours end, and whether now lies within them, in the time
+// zone of now.
+func (q QuietHours) Until(now time.Time) (time.Time, bool) {
+	minute := now.Hour()*60 + now.Minute()
+	today := int(now.Weekday())
+	if q.From < q.To {
+		return minuteOfDay(now, 0, q.To), q.Days[today] && minute >= q.From && minute < q.To
+	}
+	if q.Days[today] && minute >= q.From {
+		return minuteOfDay(now, 1, q.To), true
+	}
+	return minuteOfDay(now, 0, q.To), q.Days[(today+6)%7] && minute < q.To
+}
+
+// minuteOfDay returns a time of the day that is some days after that of now.
+func minuteOfDay(now time.Time, days, minute int) time.Time {
+	return time.Date(now.Year(), now.Month(), now.Day()+days, 0, minute, 0, 0, now.Location())
+}
+
+// findPeriod returns the occurrence that is under way, from now on, or else the next one.
+func (q QuietHours) findPeriod(now time.Time) quiet.Period {
+	if until, isQuiet := q.Until(now); isQuiet {
+		return quiet.Period{From: now, Until: until}
+	}
+	for day := range len(q.Days) + 1 {
+		from := minuteOfDay(now, day, q.From)
+		if from.After(now) && q.Days[(int(now.Weekday())+day)%len(q.Days)] {
+			return quiet.Period{From: from, Until: minuteOfDay(now, day+boolToInt(q.To <= q.From), q.To)}
+		}
+	}
+	return quiet.Period{}
+}
+
+// findQuietPeriod returns the first period of any of the hours, extended by those that adjoin it, for up to a week.
+func findQuietPeriod(now time.Time, hours []QuietHours) (first quiet.Period) {
+	for _, q := range hours {
+		period := q.findPeriod(now)
+		if !period.From.IsZero() && (first.From.IsZero() || period.From.Before(first.From)) {
+			first = period
+		}
+	}
+
+	const week = 7 // days; a later end would be named by today's weekday
+	for isExtended := !first.From.IsZero(); isExtended; {
+		isExtended = false
+		for _, q := range hours {
+			until, isQuiet := q.Until(first.Until)
+			if isQuiet && until.After(first.Until) && until.Before(minuteOfDay(now, week, 0)) {
+				first.Until, isExtended = until, true
+			}
+		}
+	}
+	return first
+}
+
+// FindQuietPeriods returns the current or the next quiet hours, in the time zone of now.
+func (p *Policy) FindQuietPeriods(now time.Time) quiet.Periods {
+	return quiet.Periods{All: findQuietPeriod(now, p.Quiet), Balancing: findQuietPeriod(now, slices.Concat(p.Quiet, p.BalanceQuiet))}
+}
+
+// QuietUntil returns until when quiet hours keep mode auto from starting a migration for this cause; zero: they do not.
+// A copy for load balancing or sleep should also end before they begin.
+func (c Cause) QuietUntil(now time.Time, copyTime time.Duration, periods quiet.Periods) time.Time {
+	switch {
+	case !c.Restrictions().QuietHours:
+		return time.Time{}
+	case c == CauseBalance:
+		return periods.Balancing.HoldsUntil(now, copyTime)
+	case c == CauseSleep:
+		return periods.All.HoldsUntil(now, copyTime)
+	}
+	return periods.All.HoldsUntil(now, 0)
+}
+
+func refuseForQuietHours(until time.Time) Refusal {
+	return refuse(RefuseQuietHours, "%s", quiet.DescribeWait(until.Format(quiet.TimeFormat)))
+}
+
+// OperatorRefusals is HostRefusals without quiet hours, which hold back neither advice nor an approved migration.
+func (c Cause) OperatorRefusals(now time.Time, h *Host, p *Policy) []Refusal {
+	return slices.DeleteFunc(c.HostRefusals(now, h, p), func(r Refusal) bool { return r.Kind == RefuseQuietHours })
+}
