@@ -109,7 +109,7 @@ type hostChecker struct {
 	a           *Agent
 	checks      int
 	checkedAt   time.Time
-	unserved    float64 // View.TotalUnserved
+	unserved    float64 // View.TotalUnserved, without that of VMs with low priority
 	drainGuests int
 	brokenRules findings
 	hungVMs     health.HungVMFinder

@@ -32,8 +32,9 @@ const (
 
 // findContention returns a problem for each resource to which VMs lose time. That of the CPU has no subject.
 func (c *hostChecker) findContention(now *view.View) (found findings) {
-	cores := (now.TotalUnserved - c.unserved) / time.Since(c.checkedAt).Seconds()
-	c.unserved, c.checkedAt = now.TotalUnserved, time.Now()
+	unserved := now.TotalUnserved - now.LowPriorityUnserved
+	cores := (unserved - c.unserved) / time.Since(c.checkedAt).Seconds()
+	c.unserved, c.checkedAt = unserved, time.Now()
 	var isReported [resource.Kinds]bool
 	if cores > contentionShare*float64(now.Host.Capacity.CPU) {
 		found.add(health.Contention, fmt.Sprintf("its VMs need at least %.3g cores more than they get", cores))
@@ -58,7 +59,8 @@ func (c *hostChecker) findContention(now *view.View) (found findings) {
 func findVictim(list []vms.VM, kind resource.Kind) (victim *vms.VM) {
 	most := resource.NoticeableLoss
 	for i := range list {
-		if loss := list[i].Usage.Loss[kind]; loss >= most {
+		isAccepted := kind == resource.CPU && list[i].HasLowPriority()
+		if loss := list[i].Usage.Loss[kind]; loss >= most && !isAccepted {
 			victim, most = &list[i], loss
 		}
 	}

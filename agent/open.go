@@ -20,6 +20,7 @@ import (
 	"headroom/agent/hypervisor/meters"
 	"headroom/agent/internal/power/machine"
 	"headroom/bpf"
+	"headroom/internal/rulekind"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
 	"headroom/planner"
@@ -164,7 +165,7 @@ func openMesh(ctx context.Context, o *closerStack, opts *Options) error {
 		Cluster: m.Cluster, ID: mesh.HostID(opts.ID), Name: opts.Name, Bind: m.Bind, RPCBind: m.RPCAddress(), Advertise: m.Advertise,
 		Join: m.Join, Key: key, SnapshotPath: filepath.Join(opts.Config.Agent.DataDir, "serf.snapshot"),
 		CAFile: m.CAFile, CertFile: m.CertFile, KeyFile: m.TLSKeyFile, StateDir: opts.Config.Agent.DataDir, StableAfter: m.StableAfter.Duration,
-		Tags: mesh.Tags{Zone: m.Zone}, Logger: opts.Logger.With("part", "mesh"),
+		Tags: mesh.Tags{Zone: m.Zone, RuleRevision: rulekind.Revision}, Logger: opts.Logger.With("part", "mesh"),
 	})
 	if err != nil {
 		return fmt.Errorf("join the mesh: %w", err)

@@ -38,6 +38,7 @@ func (l *loop) publishView() {
 		Balancer:     l.inventory.info.Balancer,
 		DrainAdvice:  l.inventory.info.DrainAdvice, ListedAt: l.inventory.at, Resources: l.vms.Resources(),
 		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
+		LowPriorityUnserved: l.vms.LowPriorityUnserved(),
 	})
 	l.a.publishedAt.Store(int64(time.Since(l.a.started)))
 }
@@ -224,7 +225,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if _, only := dom.HasNetworkDisks(); only { // it takes nothing of the host's disks
 		p.Disk, p.Far.Disk = predict.Forecast{}, predict.Forecast{}
 	}
-	p.IsUnderHA = dom.IsUnderHA
+	p.IsUnderHA, p.CPUWeight = dom.IsUnderHA, v.CPUWeight
 	p.Alias, p.Backup = dom.Alias, (*planner.BackupCoverage)(dom.Backup)
 	if dom.IsContainer() {
 		p.Method = planner.MethodRestart

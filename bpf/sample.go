@@ -53,6 +53,9 @@ type Sample struct {
 	// CPULimit is how many cores the VM may use at most. It is 0 if there is no limit, and
 	// if cgroups have it, which the Sampler does not read.
 	CPULimit float64
+	// CPUWeight is the VM's share of contended CPUs, of which 100 is the default. It is 0 if it is not known,
+	// and if cgroups have it.
+	CPUWeight float64
 
 	// Valid is false if the process has exited or cannot be read. Reason then tells
 	// why.

@@ -38,6 +38,9 @@ func (t Tags) encode() (map[string]string, error) {
 			m[key] = "1"
 		}
 	}
+	if t.RuleRevision > 0 { // likewise
+		m["rr"] = strconv.Itoa(t.RuleRevision)
+	}
 	for _, optional := range [][2]string{{"pr", t.Processor}, {"why", t.ClosedReason}} {
 		key, value := optional[0], optional[1]
 		if grown := size + len(key) + len(value) + 4; value != "" && grown <= maxTags {
@@ -54,11 +57,13 @@ func decodeTags(m map[string]string) Tags {
 	if err != nil || version < 0 {
 		version = 0
 	}
+	ruleRevision, _ := strconv.Atoi(m["rr"]) // 0 from an older agent
 	pauseVersion, paused := decodePause(m["o"])
 	return Tags{PauseVersion: pauseVersion, Paused: paused, Version: version, Name: replaceUnprintable(m["n"]), RPCAddr: replaceUnprintable(m["rpc"]),
 		CertFingerprint: replaceUnprintable(m["fp"]), CPUModel: replaceUnprintable(m["cpu"]), Pools: replaceUnprintable(m["p"]),
 		Processor: replaceUnprintable(m["pr"]), Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1",
-		Cordoned: m["c"] == "1", ClosedReason: replaceUnprintable(m["why"]), LacksArbiter: m["na"] == "1", IsRebootPending: m["rb"] == "1"}
+		Cordoned: m["c"] == "1", ClosedReason: replaceUnprintable(m["why"]), LacksArbiter: m["na"] == "1", IsRebootPending: m["rb"] == "1",
+		RuleRevision: max(0, ruleRevision)}
 }
 
 // encodePause returns the letter p (paused) or r (resumed) and the command's version.

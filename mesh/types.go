@@ -79,6 +79,8 @@ type Tags struct {
 	// LacksArbiter and IsRebootPending tell peers that the platform's quorum cannot rely on the host.
 	LacksArbiter    bool
 	IsRebootPending bool
+	// RuleRevision says which kinds of rule for VMs its agent understands; 0: those of release 0.8.0 at most.
+	RuleRevision int
 	// PauseVersion and Paused are the newest order to pause or resume migrations that
 	// the host knows. Version 0 means none.
 	PauseVersion uint64

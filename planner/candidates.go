@@ -33,6 +33,7 @@ type candidate struct {
 	// best is the net gain on an empty host like this one. A VM that would fill any host saves
 	// much here, and gains nothing.
 	best CoreSeconds
+	turn turn
 
 	// duty is why the VM has to leave, whatever that gains; empty: it need not.
 	duty Cause
@@ -145,6 +146,7 @@ func (r *Round) rankCandidates() []candidate {
 			c.best -= max(c.swapRisk, CoreSeconds(empty.Added(&c.arriving).Total))
 		}
 	}
+	r.assignTurns(all)
 	slices.SortFunc(all, func(a, b candidate) int { return r.compareCandidates(&a, &b) })
 	for i := 0; r.h.Draining && i < len(all); i++ {
 		all[i].rank = i
@@ -156,9 +158,11 @@ func (r *Round) rankCandidates() []candidate {
 func (r *Round) compareCandidates(a, b *candidate) int {
 	byRules := compareFalseFirst(len(a.Refusals) > 0, len(b.Refusals) > 0)
 	if r.h.Draining { // by the plan, or else the largest first, because small ones still find room later
-		return cmp.Or(byRules, cmp.Compare(a.rank, b.rank), cmp.Compare(r.dominantShare(b), r.dominantShare(a)), cmp.Compare(a.VM, b.VM))
+		return cmp.Or(byRules, cmp.Compare(a.rank, b.rank), cmp.Compare(a.turn, b.turn),
+			cmp.Compare(r.dominantShare(b), r.dominantShare(a)), cmp.Compare(a.VM, b.VM))
 	}
-	return cmp.Or(byRules, r.comparePriority(a, b), cmp.Compare(b.best, a.best), cmp.Compare(a.memory, b.memory), cmp.Compare(a.VM, b.VM))
+	return cmp.Or(byRules, r.comparePriority(a, b), cmp.Compare(a.turn, b.turn),
+		cmp.Compare(b.best, a.best), cmp.Compare(a.memory, b.memory), cmp.Compare(a.VM, b.VM))
 }
 
 // comparePriority sorts by what comes before any gain: the less the agent has to ask, the

@@ -305,7 +305,7 @@ func (r *Round) whyNotBalancedTo(c *candidate, peer *Peer, refusals []Refusal) s
 }
 
 func (vm *VM) isBusierThanUsual() bool {
-	usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
+	usual, now := Cores(vm.Observed.CPU.usualDemand()), vm.Observed.CPU.Now
 	isSlight := now.BurstSize > 0 && now.BurstSize < calmCores // such as a timer in an idle guest
 	return usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores || now.Burst && !isSlight
 }
@@ -394,7 +394,7 @@ func (s *source) addBalanceGain(e *Evaluation, c *candidate, dst *destination) (
 
 // whyHarmful says what a move for evenness would make worse; empty: nothing.
 func (s *source) whyHarmful(e *Evaluation, c *candidate, dst *destination) string {
-	added, share := e.Destination.With-e.Destination.Without, dst.host.Share(risk.Present, &c.arriving)
+	added, share := e.Destination.With-e.Destination.Without, dst.host.Share(risk.Present, c.arrivingAt(dst))
 	switch {
 	case added > s.harmlessRisk():
 		return fmt.Sprintf("would get a risk of %.2f core-seconds", added)

@@ -142,6 +142,7 @@ func (r *Round) chooseDisplacedVMs(all []candidate, lacks MiB) (leave []*candida
 		for i := range all {
 			c := &all[i]
 			worth := float64(min(lacks, c.memory)) / (idleShare + empty.Share(risk.Present, &c.demand)) * (1 - 1e-9*float64(c.memory))
+			worth *= c.weighDisplacement()
 			if worth > most && len(c.vms) == 1 && c.vms[0].HugePageKiB == 0 && !slices.Contains(leave, c) && r.canFreeCapacity(c) {
 				best, most = c, worth
 			}

@@ -158,7 +158,7 @@ func displacedCores(h *risk.Host, scenario int, used float64) float64 {
 // preferences count for as long as the present demand does.
 func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination) {
 	price := float64(s.p.Price())
-	share := min(1, dst.host.Share(risk.Present, &c.arriving))
+	share := min(1, dst.host.Share(risk.Present, c.arrivingAt(dst)))
 	s.addTerm(cost, groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), func() string {
 		return measure.Percent(share) + " of the destination will be in use"
 	})

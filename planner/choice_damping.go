@@ -151,7 +151,7 @@ func (s *source) findMeasuredHost() *risk.Host {
 	hasReservations := len(s.h.Held) > 0
 	demands := slices.Clone(s.demands)
 	for i := range s.h.VMs {
-		if vm := s.h.VMs[i].Unreserved; vm != nil {
+		if vm := s.h.VMs[i].Unreserved; vm != nil && s.h.VMs[i].counted == nil {
 			demands[i] = vm.scenarios(s.now, s.h.Lookahead)
 			hasReservations = true
 		}

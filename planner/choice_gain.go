@@ -135,7 +135,7 @@ func (s *source) formatText(format string, args ...any) string {
 
 // newLeanSource returns a source without an outlook. Of its loads only the grid is known.
 func newLeanSource(now time.Time, h Host, p Policy) *source {
-	h = h.withYieldingCores().WithAssumedDemand()
+	h = h.withYieldingCores().WithAssumedDemand().countLowPriority(nil, !h.Draining)
 	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: h.listScenarios(now), loads: resourceLoads{grid: h.forecastGrid()}}
 	s.use, s.excess = h.useAtPeak(), h.excessMemory()
 	s.shortPools = h.listShortPools()
@@ -227,6 +227,8 @@ type destination struct {
 	*Offer
 	host  risk.Host
 	total risk.Risk
+	// counted is Offer.Counted; it may be nil.
+	counted *risk.Demand
 	// whyInvalid is why nothing can be worked out from the offer; empty: it can.
 	whyInvalid string
 }
@@ -240,6 +242,9 @@ func (s *source) newDestination(o *Offer) *destination {
 		d.host = o.riskHost(s.now)
 		d.host.Payback = s.host.Payback // it is not patient, so the overload that an arrival causes now counts in full
 		d.total = d.host.Risk()
+	}
+	if o.Counted != nil {
+		d.counted = o.Counted.Demand()
 	}
 	return d
 }
@@ -262,7 +267,7 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 		if dst.whyInvalid != "" {
 			return e
 		}
-		added := dst.host.Added(&c.arriving)
+		added := dst.host.Added(c.arrivingAt(dst))
 		e.Gain, e.NonCPUGain = e.Gain-CoreSeconds(added.Total), e.NonCPUGain-CoreSeconds(added.NonCPU)
 		e.Destination = ExpectedContention{Without: CoreSeconds(dst.total.Total), With: CoreSeconds(dst.total.Total + added.Total)}
 		cpu, _ := c.vms[0].requiredCPU()
@@ -323,6 +328,9 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 	if dst.whyInvalid == "" {
 		need := s.nearNeedOf(c, c.vms[0])
 		need.Memory = c.memory
+		if need.Priority == PriorityLow && dst.Counted != nil {
+			need.CPU = need.CPU.cappedAt(dst.Counted.findSoonCPU())
+		}
 		if !(need.Memory <= dst.MemoryFree) && !hasKind(dst.Refusals, RefuseConcurrency) { // the negation refuses a NaN too
 			own = append(own, refuseMemory(&need, dst.MemoryFree))
 		}
@@ -369,6 +377,9 @@ func (s *source) needOf(c *candidate, vm *VM) Need {
 	n, i := s.nearNeedOf(c, vm), s.h.indexOfVM(vm.ID)
 	n.Far, n.Tentative = s.h.farDemandOf(i), true
 	n.Profile = &Profile{at: s.now, demand: s.demands[i], payback: s.host.Payback}
+	if vm.counted != nil {
+		n.Profile.demand = vm.withWholeDemand().scenarios(s.now, s.h.Lookahead)
+	}
 	return n
 }
 
@@ -396,6 +407,7 @@ type option struct {
 	dst *destination
 	// worth ranks moves: the net gain, with what is no reason for or against a move.
 	worth CoreSeconds
+	turn  turn
 	// isStandingAdvice is true if it goes first only because it was advised before.
 	isStandingAdvice bool
 }
@@ -409,6 +421,7 @@ func (s *source) newOption(c *candidate, dst *destination) option {
 	if s.raisesExcess(c, dst.Use) { // another migration has to end it
 		o.worth -= o.Cost.Total
 	}
+	o.turn = s.findTurn(&o)
 	return o
 }
 
@@ -419,7 +432,7 @@ func compareOptions(a, b *option) int {
 		compareFalseFirst(a.dst.Companions == 0, b.dst.Companions == 0),
 		compareFalseFirst(a.losesBackup(), b.losesBackup()),
 		compareFalseFirst(a.lacksCPUs(), b.lacksCPUs()),
-		compareFalseFirst(a.EvenGain > 0, b.EvenGain > 0), cmp.Compare(b.worth, a.worth),
+		compareFalseFirst(a.EvenGain > 0, b.EvenGain > 0), cmp.Compare(a.turn, b.turn), cmp.Compare(b.worth, a.worth),
 		cmp.Compare(a.DestP90, b.DestP90), cmp.Compare(a.To, b.To), cmp.Compare(a.VM, b.VM))
 }
 

@@ -65,7 +65,7 @@ func (o *option) isOnlyBusy() bool {
 }
 
 func (o *option) overloadsDestination() bool {
-	return o.dst.host.SoonLoad(o.c.saved.MainResource(), &o.c.arriving) > 1
+	return o.dst.host.SoonLoad(o.c.saved.MainResource(), o.c.arrivingAt(o.dst)) > 1
 }
 
 // findAwaited returns the option that is worth waiting for; nil: none is. The options are sorted.
@@ -200,7 +200,7 @@ func (h *Host) refuseFreshPeak(forecast *risk.Host, need *Need) []Refusal {
 	cores := forecast.Limits[risk.CPU]
 	measured := 0.0
 	for i := range h.VMs {
-		measured += finiteOrZero(float64(h.VMs[i].NowCPU)) / cores
+		measured += h.VMs[i].countNowCPU() / cores
 	}
 	expected := forecast.Demand.At(risk.CPU, risk.Present) / cores
 	if need.ReliefConcurrency <= 0 || measured < fullShare || expected > min(1, measured-leastRise) {

@@ -323,6 +323,7 @@ func (d *Decision) describeHost() string {
 		line += fmt.Sprintf(", over a payback period of %.1f h, because copies are slow and load recurs", in.Payback.Hours())
 	}
 	return line + prefixed(". Some rules are broken: ", strings.Join(in.BrokenRules, "; ")) +
+		prefixed(". VMs with low priority count only as far as they slow others: ", strings.Join(in.LowPriority, ", ")) +
 		prefixed(". Some VMs compete for CPUs: ", strings.Join(in.CrowdedCPUs, "; ")) +
 		prefixed(". The demand of some VMs is assumed: ", strings.Join(in.Assumed, ", ")) + "."
 }
@@ -387,7 +388,23 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 	case d.VM == "" || d.Action == ActionStuck:
 		return text + ", before the risk at a destination is counted; no host was found that can take it with enough gain"
 	}
-	return text + "; " + d.vmLabel() + " was the better choice"
+	return text + "; " + d.describeBetterChoice(c)
+}
+
+// describeBetterChoice says why the VM of the decision leaves, and not another one.
+func (d *Decision) describeBetterChoice(other *ConsideredVM) string {
+	var chosen Priority
+	if i := slices.IndexFunc(d.Considered, func(c ConsideredVM) bool { return c.VM == d.VM }); i >= 0 {
+		chosen = d.Considered[i].Priority
+	}
+
+	switch {
+	case chosen.Compare(other.Priority) >= 0:
+		return d.vmLabel() + " was the better choice"
+	case other.Priority == PriorityHigh:
+		return "it has high priority, so " + d.vmLabel() + " goes first"
+	}
+	return d.vmLabel() + " has low priority, and goes first"
 }
 
 // describePreference says why the chosen destination ranks before another one, by a figure in which it really is better.

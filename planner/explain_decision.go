@@ -92,6 +92,8 @@ type Inputs struct {
 	Assumed []string `json:"assumed,omitempty"`
 	// BrokenRules are the requirements of owners that do not hold on this host.
 	BrokenRules []string `json:"broken_rules,omitempty"`
+	// LowPriority lists the VMs with low priority of whose present demand for CPU only a part counts, each with that part.
+	LowPriority []string `json:"low_priority,omitempty"`
 	// CrowdedCPUs are those that are too few for the VMs pinned to them.
 	CrowdedCPUs []string `json:"crowded_cpus,omitempty"`
 	NowUnserved Cores    `json:"now_wait_cores"`
@@ -117,6 +119,8 @@ type ConsideredVM struct {
 	Sufficient bool      `json:"sufficient"`
 	NetPerCost float64   `json:"net_per_cost"`
 	Refusals   []Refusal `json:"refusals,omitempty"`
+	// Priority is the highest of the VM and of those that must migrate with it.
+	Priority Priority `json:"priority,omitempty"`
 	// NotBalanced is why the VM was not considered for load balancing, although another host is emptier.
 	NotBalanced string `json:"not_balanced,omitempty"`
 }

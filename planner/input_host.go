@@ -324,6 +324,7 @@ func (o Offer) OnCoresOf(speed float64) Offer {
 		o.CPU = o.CPU.scaledBy(r)
 		o.Far = o.Far.withScaledCPU(r)
 		o.Profile = o.Profile.withScaledCPU(r, maxScenario)
+		o.Counted = o.Counted.withScaledCPU(r, maxScenario)
 		o.CoreSpeed = speed
 	}
 	return o

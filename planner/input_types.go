@@ -75,6 +75,8 @@ type VMPolicy struct {
 	// Pin is PinHere, or the ID or name of the only host that the VM may run on;
 	// empty: not pinned.
 	Pin string `json:"pin,omitempty"`
+	// Priority says how much the VM matters; empty: as much as most.
+	Priority Priority `json:"priority,omitempty"`
 	// Affinity names VMs (by ID or name) that this VM stays with. They leave
 	// a host together, and only a drain may separate them.
 	Affinity []string `json:"affinity,omitempty"`
@@ -112,6 +114,9 @@ type VM struct {
 	// CPULimit is what the VM's own cgroup lets it use on any host; 0: no limit.
 	CPULimit Cores `json:"cpu_limit_cores,omitempty"`
 	Memory   MiB   `json:"memory_mib"` // the most that it may allocate
+	// CPUWeight is its share of contended CPUs, as the kernel's cpu.weight; 0: not known.
+	CPUWeight float64     `json:"cpu_weight,omitempty"`
+	counted   *countedCPU // nil: its whole demand counts
 	// Resident is the memory in use, which a copy sends first; 0: all of Memory.
 	Resident MiB `json:"resident_mib,omitempty"`
 	// Swapped is in the swap of its host. A live migration reads it in.
@@ -288,6 +293,11 @@ type Need struct {
 	PreferApart  []string   `json:"prefer_apart,omitempty"`
 	Hosts        []HostRule `json:"hosts,omitempty"`
 	Partners     []string   `json:"partners,omitempty"`
+	// Priority and CPUWeight are the VM's. An older agent ignores them.
+	Priority  Priority `json:"priority,omitempty"`
+	CPUWeight float64  `json:"cpu_weight,omitempty"`
+	// Uncounted is set in a capacity report: the CPU demand of a VM with low priority that Profile leaves out.
+	Uncounted *Profile `json:"uncounted,omitempty"`
 	// SourceLoad is the highest demand that the source expects in any step, as a
 	// share of its usable cores.
 	SourceLoad float64 `json:"source_load,omitempty"`

@@ -72,6 +72,10 @@ type Offer struct {
 	// instead: the joint demand of the next day, if it is known.
 	Profile *Profile   `json:"profile,omitempty"`
 	Far     *FarDemand `json:"far,omitempty"`
+	// Counted is the CPU demand with which a VM of low priority counts there; nil: all of it does.
+	Counted *Profile `json:"counted,omitempty"`
+	// ExtraLoss is by which share contention counts more there, because of VMs with high priority.
+	ExtraLoss float64 `json:"extra_loss,omitempty"`
 	// CPUs is as in Host; 0: not known.
 	CPUs int `json:"cpus,omitempty"`
 	// Companions counts the VMs there that this one must stay with.
@@ -102,11 +106,12 @@ func NeedOf(vm VM, src Host) Need {
 // nearNeedOf returns NeedOf without the next day. That takes long to work out, and only
 // the destination must know it.
 func nearNeedOf(vm *VM, src *Host) Need {
+	vm = vm.withWholeDemand()
 	n := Need{
 		VM: vm.ID, Name: vm.Name, Alias: vm.Alias, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
 		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools,
 		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
-		Pin: vm.Policy.Pin, Hosts: vm.Policy.Hosts,
+		Pin: vm.Policy.Pin, Hosts: vm.Policy.Hosts, Priority: vm.Policy.Priority, CPUWeight: vm.CPUWeight,
 		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMigration(src),
 	}
 	n.RuleLists().Assign(vm.Policy.RuleLists())
@@ -172,6 +177,11 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	o.MemoryFreeAboveCeiling = h.findFreeAboveCeiling(&need)
 	o.Refusals = append(o.Refusals, h.memoryRefusals(&need)...)
 	o.OwnCoreSpeed, o.Thresholds, o.DiskCopySpeed = h.CoreSpeed, h.Thresholds, h.DiskCopySpeed
+	hasProfile := need.Profile != nil
+	h = h.countLowPriority(&need, !need.Drain)
+	if need.Priority == PriorityLow {
+		o.Counted = NewProfile(now, risk.Demand{risk.CPU: need.Scenarios(now)[risk.CPU]})
+	}
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
 	o.BalanceQuiet = p.FindQuietPeriods(now).Balancing
 	h = h.withoutVM(need.MakesRoomFor)
@@ -180,7 +190,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	o.CPU, o.Mem, o.Disk, o.Network = *d[risk.CPU], d[risk.Memory], d[risk.Disk], d[risk.Network]
 	o.P90After = p90ShareAfter(&o, &need.CPU)
 	// Without a gain to compare with, only a limit keeps the host from being overfilled.
-	noGain := need.Drain || need.Profile == nil
+	noGain := need.Drain || !hasProfile
 	if noGain || p.wishes().low > 0 {
 		o.Refusals = append(o.Refusals, loadRefusals(&o, &need, &p, loads.loads[risk.CPU])...)
 	}
@@ -188,12 +198,13 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Refusals = append(o.Refusals, h.pinningRefusals(&need)...)
 		o.Storage = h.Storage
 	}
-	if need.Profile == nil && need.Routes.Disk == nil && need.Routes.Network == nil {
+	if !hasProfile && need.Routes.Disk == nil && need.Routes.Network == nil {
 		o.Far = h.farDemand()
 		return o
 	}
 	host := h.wholeRiskHost(now)
-	o.Profile = &Profile{at: now, demand: host.Demand}
+	host.ExtraLoss = h.findExtraLoss(&need)
+	o.Profile, o.ExtraLoss = &Profile{at: now, demand: host.Demand}, host.ExtraLoss
 	o.Channels = h.Channels
 	if !noGain && len(o.Refusals) == 0 {
 		host.Payback = need.Profile.payback // with its own, a quiet host would refuse to relieve an overloaded one

@@ -26,7 +26,7 @@ type Slot struct {
 
 // HostDigest returns what a host gossips of itself, as its peers then see it.
 func HostDigest(h Host, p Policy, now time.Time) Peer {
-	h = h.WithAssumedDemand()
+	h = h.WithAssumedDemand().WithLowPriority()
 	d := Peer{ID: h.ID, Name: h.Name, Zone: h.Zone, Alive: true, Draining: h.Draining, Free: map[string]int{}, Incoming: h.Arriving(),
 		Pressure: HostPressure(h), Use: h.useAt(now, &p), CPUModel: h.CPUModel, Pools: h.Pools}
 	if !(d.Pressure < maxPressure) { // a host whose pressure is not known looks full
@@ -49,7 +49,7 @@ func Slots(h Host, classes []SlotClass, p float64, now time.Time) []Slot {
 	if len(classes) == 0 {
 		return []Slot{}
 	}
-	h = h.WithAssumedDemand()
+	h = h.WithAssumedDemand().WithLowPriority()
 	slots := h.countSlots(classes, p, now)
 	far, ok := h.withFarForecasts()
 	if !ok {

@@ -145,7 +145,7 @@ func (t Thresholds) lowerLimits(limits risk.Limits) risk.Limits {
 
 // emptyRiskHost returns the host without any demand.
 func (h *Host) emptyRiskHost() risk.Host {
-	return risk.Host{Limits: h.limits(), Channels: h.Channels.ByResource(), FullSpeed: float64(h.Thresholds.CPU)}
+	return risk.Host{Limits: h.limits(), Channels: h.Channels.ByResource(), FullSpeed: float64(h.Thresholds.CPU), ExtraLoss: h.findExtraLoss(nil)}
 }
 
 // withYieldingCores returns the host as the VMs see it that run there.

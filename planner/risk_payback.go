@@ -128,7 +128,7 @@ func (s State) withConfirmedOverload(now time.Time) State {
 
 // refuseBusyDestination keeps a patient host from filling another one. A better placement for the week can wait.
 func (s *source) refuseBusyDestination(c *candidate, dst *destination) []Refusal {
-	load := dst.host.SoonLoad(risk.CPU, &c.arriving)
+	load := dst.host.SoonLoad(risk.CPU, c.arrivingAt(dst))
 	if !s.host.IsPatient || load <= risk.Begins {
 		return nil
 	}

@@ -87,7 +87,11 @@ func (c Capacity) plus(o Capacity) Capacity {
 
 // usualUse is what the VM adds to HostUse.
 func (vm *VM) usualUse() Capacity {
-	return Capacity{CPU: Cores(vm.Observed.CPU.usualDemand()), Memory: ordinaryMemory(vm.Memory, vm.HugePageKiB)}
+	memory := ordinaryMemory(vm.Memory, vm.HugePageKiB)
+	if vm.counted != nil {
+		return Capacity{CPU: vm.counted.usual, Memory: memory}
+	}
+	return Capacity{CPU: Cores(vm.Observed.CPU.usualDemand()), Memory: memory}
 }
 
 func (n *Need) usualUse() Capacity {

@@ -85,6 +85,9 @@ const emulatorThreads Cores = 1
 // steep rise may lie above that.
 func (vm *VM) cpuDemand() Demand {
 	d := demandOf(&vm.CPU)
+	if vm.counted != nil {
+		d = d.cappedAt(vm.counted.scenarios.findSoonCPU())
+	}
 	return d.cappedAt(float64(vm.maxCPU()))
 }
 
@@ -261,7 +264,7 @@ func (vm *VM) farDemand() *FarDemand {
 	if !vm.Far.CPU.Ready {
 		return nil
 	}
-	far := vm.withFarForecasts(timeGrid{vm.Far.CPU.Step, len(vm.Far.CPU.Steps)})
+	far := vm.withWholeDemand().withFarForecasts(timeGrid{vm.Far.CPU.Step, len(vm.Far.CPU.Steps)})
 	return newFarDemand(far.demands())
 }
 
@@ -269,6 +272,10 @@ func (vm *VM) farDemand() *FarDemand {
 func (vm VM) withFarForecasts(g timeGrid) VM {
 	vm.CPU, vm.Mem = farOrHeld(&vm.Far.CPU, &vm.CPU, g), farOrHeld(&vm.Far.Mem, &vm.Mem, g)
 	vm.Disk, vm.Network = farOrHeld(&vm.Far.Disk, &vm.Disk, g), farOrHeld(&vm.Far.Network, &vm.Network, g)
+	if vm.counted != nil {
+		day := vm.counted.scenarios.capDay(demandOf(&vm.CPU))
+		vm.CPU.Steps, vm.CPU.Peak, vm.counted = day.Steps, day.Peak, nil
+	}
 	return vm
 }
 
@@ -327,7 +334,7 @@ func HostOutlook(h Host, p Policy) Outlook {
 	if len(h.missingData()) > 0 {
 		return Outlook{}
 	}
-	h = h.withYieldingCores().WithAssumedDemand()
+	h = h.withYieldingCores().WithAssumedDemand().countLowPriority(nil, true)
 	near := h.resourceLoadsAfterMigrations()
 	out := h.reconcileOutlook(near.firstContention(p.ContentionProbability), h.forecastHorizon(near.grid))
 	if out.Resource == "" {

@@ -266,7 +266,7 @@ func HostPressure(h Host) float64 {
 	if len(h.missingData()) > 0 {
 		return math.NaN()
 	}
-	h = h.WithAssumedDemand()
+	h = h.WithAssumedDemand().WithLowPriority()
 	s := h.resourceLoads(h.forecastGrid())
 	_, pressure := s.scarcestResource()
 	return pressure

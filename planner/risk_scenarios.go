@@ -34,7 +34,7 @@ func (o *Observations) ofResource(r risk.Resource) *Observed {
 	return [risk.Resources]*Observed{&o.CPU, &o.Mem, &o.Disk, &o.Network}[r]
 }
 
-// scenarios returns the VM's whole demand in the scenarios that hold now.
+// scenarios returns the VM's demand in the scenarios that hold now.
 func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) {
 	far := [risk.Resources]*predict.Forecast{&vm.Far.CPU, &vm.Far.Mem, &vm.Far.Disk, &vm.Far.Network}
 	var space [risk.Resources]Demand
@@ -58,6 +58,9 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 		}
 		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
 		d[r].BurstVariance = toVariance(seen.BurstVariance)
+	}
+	if vm.counted != nil {
+		d[risk.CPU] = vm.counted.scenarios.demandAt(now)[risk.CPU]
 	}
 	d = vm.Routes.withFlows(d)
 	vm.addDirections(&d[risk.Network], now)
@@ -238,7 +241,7 @@ func (n *Need) Scenarios(now time.Time) risk.Demand {
 func (o *Offer) riskHost(now time.Time) risk.Host {
 	return risk.Host{
 		Limits: o.Thresholds.lowerLimits(o.hardLimits()), FullSpeed: float64(o.Thresholds.CPU),
-		Channels: o.Channels.ByResource(), Demand: scenariosOf(now, o.Profile, o.demands(), o.Far),
+		ExtraLoss: boundExtraLoss(o.ExtraLoss), Channels: o.Channels.ByResource(), Demand: scenariosOf(now, o.Profile, o.demands(), o.Far),
 	}
 }
 

@@ -154,7 +154,8 @@ func (r *Round) whyNoGain() string {
 	in := &r.Decision.Inputs
 	switch {
 	case !(in.Risk > in.MinGain):
-		return r.formatText("the risk is %.2f core-seconds, and a migration must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
+		return r.formatText("the risk is %.2f core-seconds, and a migration must gain more than %.3g%s",
+			in.Risk, in.MinGain, r.describeBurst()+in.describeYielding())
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
 		return fmt.Sprintf("pressure is %s, the limit is %s", in.pressureText(), measure.Percent(r.wishes.high))
 	}
@@ -202,6 +203,7 @@ func (r *Round) recordInputs() {
 		Payback:     r.host.Payback,
 		Assumed:     lists.First(h.listAssumed(), p.MaxConsidered),
 		CrowdedCPUs: lists.First(h.listCrowdedCPUs(p), p.MaxConsidered),
+		LowPriority: lists.First(h.listYielding(), p.MaxConsidered),
 		BrokenRules: lists.First(r.listBrokenRules(), p.MaxConsidered),
 	}
 	in.VMs, in.Containers = h.CountGuests()
@@ -261,7 +263,7 @@ func (r *Round) proposeBest(all []candidate) {
 	}
 	for i := range all {
 		c := &all[i]
-		isWeighed := len(r.candidates) < weighed || r.isAdvised(c)
+		isWeighed := len(r.candidates) < weighed || r.isAdvised(c) || !r.h.Draining && countInTurn(r.candidates, c.turn) < weighed
 		if len(c.Refusals) == 0 && isWeighed && r.hasFeasiblePeerAmong(c) {
 			r.candidates = append(r.candidates, *c)
 		}
@@ -366,7 +368,7 @@ func (r *Round) recordRelief(d *Decision, c *candidate) {
 
 // applyMode sets the action that the mode permits, and the reason.
 func (r *Round) applyMode(d *Decision, c *candidate, e *Evaluation) {
-	why := cmp.Or(r.describeDuty(c), r.describeGain(c, e))
+	why := cmp.Or(r.describeDuty(c), r.describeGain(c, e)+c.describeTurn())
 	if !d.Cause.Restrictions().Mode {
 		d.setAction(ActionMove, "%s", why)
 		return

@@ -22,7 +22,7 @@ type RuleSource interface {
 
 // Rule is one rule of a VM, as it was understood.
 type Rule struct {
-	// Kind is mode, pin, disks, private-networks, affinity, anti-affinity, host or partner.
+	// Kind is mode, pin, priority, disks, private-networks, affinity, anti-affinity, host or partner.
 	Kind  string `json:"kind"`
 	Value string `json:"value"`
 	// Level is must or should, and for a host also must-not or should-not. Other kinds have none.
@@ -67,6 +67,8 @@ type CheckedRule struct {
 	Note   string `json:"note,omitempty"` // why it does not hold
 	// Origin is where a manager has the rule, such as in which tag.
 	Origin string `json:"origin,omitempty"`
+	// IsTooNew is true if an older agent would not migrate a VM with this rule. Note names its host.
+	IsTooNew bool `json:"too_new,omitempty"`
 }
 
 // Warning says what is wrong with the rule. It is "" if the rule holds, or is a preference that
@@ -75,7 +77,7 @@ func (r *CheckedRule) Warning() string {
 	switch {
 	case r.Rule == nil:
 		return "a rule is not understood: " + r.Note
-	case r.State == RuleUnmatched, r.State == RuleBroken && r.Rule.Level != rulekind.Should && r.Rule.Level != rulekind.ShouldNot:
+	case r.IsTooNew, r.State == RuleUnmatched, r.State == RuleBroken && r.Rule.Level != rulekind.Should && r.Rule.Level != rulekind.ShouldNot:
 		return fmt.Sprintf("rule %q: %s", r.Rule, r.Note)
 	}
 	return ""

@@ -90,6 +90,10 @@ type VM struct {
 	// there is none.
 	Guard    string `json:"guard"`
 	GuardWhy string `json:"guard_why,omitempty"` // why there is no guard
+	// Priority is high or low, if a rule says so.
+	Priority string `json:"priority,omitempty"`
+	// CPUWeight is its share of contended CPUs, as cpu.weight of cgroups, whose default is 100. It is absent if it is not known.
+	CPUWeight float64 `json:"cpu_weight,omitempty"`
 	// Pin is the host to which a rule pins the VM, or "here".
 	Pin  string `json:"pin,omitempty"`
 	Job  string `json:"job,omitempty"`

@@ -19,6 +19,7 @@ import (
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/agent/vms"
+	"headroom/internal/rulekind"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -150,7 +151,7 @@ func (c *Cluster) Wait() {
 	if c.opts.Mesh == nil {
 		return
 	}
-	last := cmp.Or(c.sentTags, mesh.Tags{Zone: c.opts.Zone})
+	last := cmp.Or(c.sentTags, mesh.Tags{Zone: c.opts.Zone, RuleRevision: rulekind.Revision})
 	if tags := c.addAdmission(last); tags != last {
 		c.sendTags(tags)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/cluster/hosts"
+	"headroom/internal/rulekind"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -126,6 +127,7 @@ func poolsOf(t mesh.Tags) []string {
 func (c *Cluster) updateTags(h planner.Host) {
 	tags := c.addAdmission(hostTags(h, c.opts.Zone))
 	tags.Processor = c.ownProcessor()
+	tags.RuleRevision = rulekind.Revision
 	if c.opts.AddVoterState != nil {
 		c.opts.AddVoterState(&tags)
 	}

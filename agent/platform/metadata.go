@@ -27,6 +27,7 @@ type Metadata struct {
 
 	Mode                   string // overrides the host's mode
 	Pin                    string
+	Priority               string // "high", "low", or "" for normal
 	Affinity, AntiAffinity []string
 	// The same as preferences and not as requirements.
 	PreferredAffinity, PreferredAntiAffinity []string
@@ -89,11 +90,12 @@ type timeXML struct {
 }
 
 type policyXML struct {
-	Mode    string    `xml:"mode,attr,omitempty"`
-	Pin     string    `xml:"pin,attr,omitempty"`
-	Disks   string    `xml:"disks,attr,omitempty"`
-	Private string    `xml:"private-networks,attr,omitempty"`
-	Rules   []ruleXML `xml:",any"`
+	Mode     string    `xml:"mode,attr,omitempty"`
+	Pin      string    `xml:"pin,attr,omitempty"`
+	Priority string    `xml:"priority,attr,omitempty"`
+	Disks    string    `xml:"disks,attr,omitempty"`
+	Private  string    `xml:"private-networks,attr,omitempty"`
+	Rules    []ruleXML `xml:",any"`
 }
 
 // ruleXML names a VM or a host. Its element has the name of the kind. The level is in the attribute "rule" for a host.
@@ -207,7 +209,7 @@ func (m Metadata) Clone() Metadata {
 
 // encodePolicy returns the owner's rules, or nil if there are none.
 func (m Metadata) encodePolicy() *policyXML {
-	p := policyXML{Mode: m.Mode, Pin: m.Pin}
+	p := policyXML{Mode: m.Mode, Pin: m.Pin, Priority: m.Priority}
 	for _, kind := range rulekind.Table {
 		p.Rules = append(p.Rules, m.encodeRules(kind)...)
 	}
@@ -217,7 +219,7 @@ func (m Metadata) encodePolicy() *policyXML {
 	if m.LeavesPrivateNetworks {
 		p.Private = privateLeave
 	}
-	if p.Mode+p.Pin+p.Disks+p.Private == "" && len(p.Rules) == 0 {
+	if p.Mode+p.Pin+p.Priority+p.Disks+p.Private == "" && len(p.Rules) == 0 {
 		return nil
 	}
 	return &p

@@ -102,6 +102,8 @@ func (r *ruleReader) readPolicyAttribute(name, value string) {
 	switch {
 	case name == "mode":
 		r.rules.Mode, _ = r.readWord(name, value, rulekind.Find(name).Values)
+	case name == rulekind.Priority:
+		r.rules.Priority, _ = r.readWord(name, value, rulekind.Find(name).Values)
 	case name == "disks":
 		word, _ := r.readWord(name, value, []string{disksMove})
 		r.rules.MovesDisks = word == disksMove

@@ -47,7 +47,21 @@ func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 			hosts = append(hosts, h)
 		}
 	}
-	return api.RuleReport{Rules: rules.Check(hosts, host), Silent: unreachable}
+
+	checked := rules.Check(hosts, host)
+	s.listRuleRevisions().MarkUnknown(checked)
+	return api.RuleReport{Rules: checked, Silent: unreachable}
+}
+
+// listRuleRevisions includes the members that are down or asleep, unless gossip has forgotten their tags.
+func (s *Source) listRuleRevisions() rules.Revisions {
+	revisions := rules.Revisions{}
+	for _, h := range s.opts.Cluster.ListHosts() {
+		if tags := &h.Gossip.Tags; h.IsMember() && !h.IsSelf && tags.Version > 0 {
+			revisions[h.Name] = tags.RuleRevision
+		}
+	}
+	return revisions
 }
 
 // ChangeRules changes the rules of a VM of this host.
@@ -57,6 +71,10 @@ func (s *Source) ChangeRules(ctx context.Context, vm string, change api.RuleChan
 		return api.VMRules{}, err
 	}
 	out := api.VMRules{VM: v.Domain.ID, Name: v.Domain.Name}
+	if err := s.listRuleRevisions().CheckChange(change); err != nil {
+		return api.VMRules{}, fmt.Errorf("rules of %s: %w", out.Name, err)
+	}
+
 	err = s.opts.Mover.EditMetadata(ctx, negotiate.VMID(out.VM), func(m *platform.Metadata) error {
 		if m.Lease != "" { // the destination may have its copy of the metadata already
 			return fmt.Errorf("%w: %s is migrating; change its rules where it runs afterwards", api.ErrConflict, out.Name)

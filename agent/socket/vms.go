@@ -152,6 +152,7 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 		NetRxDropsPerS: api.KnownOrNil(r.Network.RxDrops), NetTxDropsPerS: api.KnownOrNil(r.Network.TxDrops),
 		MajorFaultsPerS: api.KnownOrNil(r.MajorFaults), SwitchesPerS: api.KnownOrNil(r.Switches), RSSMiB: api.KnownOrNil(v.ResidentMiB),
 		DirtyBps: api.KnownOrNil(v.DirtyRate), Job: dom.Job, Absent: v.Absent, Pin: dom.Metadata.Pin,
+		Priority: dom.Metadata.Priority, CPUWeight: v.CPUWeight,
 	}
 	if s.opts.FindMemoryNeed != nil {
 		need, cause := s.opts.FindMemoryNeed(v)

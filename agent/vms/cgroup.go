@@ -1,6 +1,7 @@
 package vms
 
 import (
+	"cmp"
 	"math"
 	"os"
 	"path"
@@ -101,6 +102,33 @@ func readQuota(dir string) float64 {
 		return cores
 	}
 	return math.Inf(1)
+}
+
+// readCPUWeight returns the weight of the VM's own cgroup among its siblings, on the scale of cgroup version 2.
+// libvirt's shares and Proxmox VE's cpuunits set it. It returns 0 if it is not known.
+func readCPUWeight(vmCgroups []string) float64 {
+	const weightPerShare = 100.0 / 1024 // the defaults of both versions
+
+	for _, dir := range vmCgroups {
+		if weight := cmp.Or(readCount(dir, "cpu.weight"), weightPerShare*readCount(dir, "cpu.shares")); weight > 0 {
+			return weight
+		}
+	}
+	return 0
+}
+
+// readCount returns the number in a file of a cgroup; 0: there is none.
+func readCount(dir, file string) float64 {
+	text, err := os.ReadFile(filepath.Join(dir, file))
+	if err != nil {
+		return 0
+	}
+
+	count, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
+	if err != nil {
+		return 0
+	}
+	return float64(count)
 }
 
 func isDir(path string) bool {

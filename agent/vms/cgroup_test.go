@@ -74,3 +74,19 @@ func TestCPULimitIsReadFromTheVMsCgroups(t *testing.T) {
 		}
 	}
 }
+
+func TestCPUWeightHasOneScaleInBothVersionsOfCgroups(t *testing.T) {
+	for _, c := range []struct {
+		file, text string
+		want       float64
+	}{{"cpu.weight", "10\n", 10}, {"cpu.shares", "2048\n", 200}, {"cpu.weight", "-1\n", 0}, {"cpu.max", "max 100000\n", 0}} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, c.file), []byte(c.text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := readCPUWeight([]string{dir}); got != c.want {
+			t.Errorf("%s with %q: weight %g, want %g", c.file, c.text, got, c.want)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func (m *Monitor) setContainer(v *trackedVM) {
 	dom := &v.Domain
 	m.setContainerSize(v)
 	v.cgroups = []string{dom.Container.CgroupDir}
-	v.CPULimit = 0
+	v.CPULimit, v.CPUWeight = 0, readCPUWeight(v.cgroups)
 	if quota := readQuota(dom.Container.CgroupDir); !math.IsInf(quota, 1) {
 		v.CPULimit = quota
 	}

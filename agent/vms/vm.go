@@ -8,6 +8,7 @@ import (
 	"headroom/agent/internal/resource"
 	"headroom/agent/platform"
 	"headroom/bpf"
+	"headroom/internal/rulekind"
 	"headroom/predict"
 )
 
@@ -23,6 +24,7 @@ type VM struct {
 	Rates       Rates
 	Demand      float64 // cores
 	CPULimit    float64 // cores that the VM's own cgroups or the hypervisor let it use; 0: no limit
+	CPUWeight   float64 // its share of contended CPUs, as cpu.weight of cgroups; 0: not known
 	Unserved    float64 // the part of Demand that no core served
 	TotalWait   float64 // run-queue wait since the agent found the VM, in core-seconds
 	ResidentMiB float64
@@ -50,6 +52,9 @@ type VM struct {
 	isScarce [resourceCount]bool
 	peakMiB  float64 // see AllocatedMiB
 }
+
+// HasLowPriority reports whether its owner accepts that it lacks CPU.
+func (v *VM) HasLowPriority() bool { return v.Domain.Metadata.Priority == rulekind.Low }
 
 // Forecast returns the forecast of a resource, or an empty one if it is not forecast on
 // this host.

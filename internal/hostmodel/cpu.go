@@ -32,7 +32,11 @@ func (m *Machine) serveCPU(seconds float64) {
 	}
 	threads, granted := m.countThreads(), demands
 	if runnable > threads {
-		granted = FairShare(append(demands, m.own.Threads), threads)
+		weights := make([]float64, 0, len(demands)+1)
+		for _, p := range m.Processes {
+			weights = append(weights, p.Weight())
+		}
+		granted = FairShare(append(demands, m.own.Threads), append(weights, DefaultWeight), threads)
 	}
 	runnable += m.idle.Threads
 	busy := min(threads, runnable)
@@ -55,19 +59,34 @@ func servedShare(capacity, demand float64) float64 {
 	return max(0, capacity) / demand
 }
 
-// FairShare divides a capacity. A demand below an equal share is met in full, and
-// the others divide what is left.
-func FairShare(demand []float64, capacity float64) []float64 {
+// DefaultWeight is the kernel's cpu.weight of a cgroup for which none is set.
+const DefaultWeight = 100
+
+// Weight returns the guest's share of contended CPUs.
+func (g *Guest) Weight() float64 { return cmp.Or(g.CPUWeight, DefaultWeight) }
+
+// FairShare divides a capacity as the kernel does among cgroups. A demand below its weighted share is met in full, and
+// the others divide what is left by their weights.
+func FairShare(demand, weights []float64, capacity float64) []float64 {
 	order := make([]int, len(demand))
+	weightLeft := 0.0
 	for i := range order {
 		order[i] = i
+		weightLeft += weights[i]
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(demand[a], demand[b]) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		if weights[a] == weights[b] {
+			return cmp.Compare(demand[a], demand[b])
+		}
+		return cmp.Compare(demand[a]/weights[a], demand[b]/weights[b])
+	})
+
 	got := make([]float64, len(demand))
 	left := capacity
-	for n, i := range order {
-		got[i] = min(demand[i], left/float64(len(order)-n))
+	for _, i := range order {
+		got[i] = min(demand[i], left/(weightLeft/weights[i]))
 		left -= got[i]
+		weightLeft -= weights[i]
 	}
 	return got
 }

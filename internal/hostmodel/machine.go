@@ -50,6 +50,8 @@ func NewMachine(h Host, cores, memoryMiB float64) *Machine {
 // Guest is the part of a VM that migrates with it.
 type Guest struct {
 	Workload
+	// CPUWeight is the cpu.weight of its cgroup; 0: DefaultWeight.
+	CPUWeight   float64
 	Loss        Loss
 	swapInBytes float64
 }

@@ -104,6 +104,7 @@ func (n *Node) PublishDigest(d mesh.Digest) (bool, error) {
 
 // SetTags has no size limit.
 func (n *Node) SetTags(t mesh.Tags) error {
+	t.Version = mesh.ProtocolVersion
 	n.network.locked(func() { n.tags = t })
 	return nil
 }

@@ -66,15 +66,27 @@ type Kind struct {
 	Arguments, Help string
 	// Remedy is what to do about a planner.Refusal that names the kind.
 	Remedy string
+	// Since is the Revision that added the kind.
+	Since int
 }
+
+// Revision rises with each release that adds a kind. Agents gossip it; those up to 0.8.0 have revision 0.
+const Revision = 1
 
 // The names of the kinds that are not stored in a List.
 const (
 	Mode            = "mode"
 	Pin             = "pin"
+	Priority        = "priority"
 	Disks           = "disks"
 	PrivateNetworks = "private-networks"
 	Host            = "host"
+)
+
+// The values of Priority.
+const (
+	High = "high"
+	Low  = "low"
 )
 
 // Table has all kinds, in the order in which rules are listed and stored.
@@ -84,6 +96,9 @@ var Table = []Kind{{
 }, {
 	Name: Pin, Subject: Hosts, IsSingle: true, Implied: "here", Levels: []Level{{Effect: Require}},
 	Arguments: "[HOST]", Help: "never move, or only to this host",
+}, {
+	Name: Priority, IsSingle: true, Values: []string{High, Low}, Levels: []Level{{}}, Since: 1,
+	Arguments: "high|low", Help: "migrate last; or first, and move no VM for its own lack of CPU",
 }, {
 	Name: Disks, IsSingle: true, Values: []string{"move"}, Implied: "move", Levels: []Level{{}},
 	Help: "copy local disks when migrating",

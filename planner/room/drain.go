@@ -304,6 +304,7 @@ func (d *drain) listUnits(step concession) []*unit {
 func (d *drain) planMigrations(p *packing) DrainPlan {
 	plan := d.plan
 	plan.Moves, _ = p.listMigrations(func(u *unit) bool { return u.from == d.source })
+	p.sortByPriority(plan.Moves)
 	slices.SortStableFunc(plan.Moves, func(a, b Move) int { return compareTrueFirst(a.To != "", b.To != "") })
 	plan.to = map[planner.VMID]planner.HostID{}
 	for i := 0; d.Earlier != nil && i < len(d.source.VMs); i++ {

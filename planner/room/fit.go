@@ -61,7 +61,7 @@ func (p *packing) explainHost(u *unit, h *host) string {
 		return fmt.Sprintf("would be short of %s for more than %s of the time", r, measure.Percent(shortShare))
 	}
 	return fmt.Sprintf("would have a %s load of %s; the limit is %s",
-		r, measure.Percent(loadWith(&h.withSummedLoad().load, &u.demand, &b)), measure.Percent(u.fill))
+		r, measure.Percent(loadWith(&h.withSummedLoad().load, &u.onHost(h).demand, &b)), measure.Percent(u.fill))
 }
 
 // explainChange says why a unit goes to another host than in an earlier plan; empty: it does not.
@@ -147,6 +147,7 @@ func (p *packing) findOverload(u *unit, h *host) (none risk.Bound, isFull bool) 
 	if u.from == nil { // a new VM starts on the best host, even if that is short of something
 		return none, false
 	}
+	u = u.onHost(h)
 	if u.fill == 0 {
 		return h.findWeeklyOverload(u)
 	}

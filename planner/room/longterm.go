@@ -36,10 +36,16 @@ func (c *Cluster) withProfiles(change func(*planner.Profile) *planner.Profile) *
 	for i, h := range c.hosts {
 		report := *h.Sheet
 		report.Demand = change(report.Demand)
+		if uncounted := report.Sharing.Uncounted; uncounted != nil {
+			report.Sharing.Uncounted = change(uncounted)
+		}
 		report.VMs = slices.Clone(report.VMs)
 		for k := range report.VMs {
 			if n := &report.VMs[k].Need; n.Profile != nil {
 				n.Profile = change(n.Profile)
+			}
+			if n := &report.VMs[k].Need; n.Uncounted != nil {
+				n.Uncounted = change(n.Uncounted)
 			}
 		}
 		hosts[i] = newHost(&report, c.speed, c.now)

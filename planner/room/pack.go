@@ -133,8 +133,8 @@ func (p *packing) chooseHost(u *unit, compare func(a, b option) int) *host {
 		if !beatsBest(o) || p.checkHost(u, h) != "" {
 			continue
 		}
-		if !p.hasAmpleCapacity(u, h) {
-			o = p.newOption(u, h, p.weighUnit(u, h))
+		if there := u.onHost(h); !p.hasAmpleCapacity(there, h) {
+			o = p.newOption(u, h, max(0, p.weighUnit(there, h)))
 		}
 		if beatsBest(o) {
 			best = o

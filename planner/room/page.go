@@ -168,7 +168,7 @@ func withoutNetwork(p *planner.Profile) *planner.Profile {
 func (s *Sheet) trimVM(vm VM, q Query) VM {
 	concernsDrains := s.Absence != nil || len(vm.Need.Placement.CPUs) > 0
 	if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && concernsDrains) {
-		vm.Need.Profile = nil
+		vm.Need.Profile, vm.Need.Uncounted = nil, nil
 	}
 	if !q.Devices || vm.Need.Profile == nil {
 		vm.Devices = nil
@@ -230,7 +230,7 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		ok = ok && isAmount(max(*s.Unneeded, -*s.Unneeded))
 	}
 	ok = ok && isAmount(s.Usable) && isAmount(s.BalloonTarget) && isAmount(s.BalloonLimit)
-	ok = ok && s.HA.IsValid()
+	ok = ok && s.HA.IsValid() && s.Sharing.isValid()
 	s.Expected = lists.First(s.Expected, MaxExpected)
 	for _, holds := range [][]Hold{s.Holds, s.Expected} {
 		for i := range holds {
@@ -247,11 +247,12 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	}
 	for i := range s.VMs {
 		vm := &s.VMs[i]
-		profile := vm.Need.Profile
+		profile, uncounted := vm.Need.Profile, vm.Need.Uncounted
 		vm.Resident = max(0, min(vm.Resident, vm.Need.Memory))
 		vm.Need, vm.Stays = Outline(&vm.Need), CutText(vm.Stays, maxText)
 		vm.DrainStays, vm.DrainWaits = CutText(vm.DrainStays, maxText), CutText(vm.DrainWaits, maxText)
 		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
+		vm.Need.Uncounted = uncounted
 		if vm.Backup != nil {
 			vm.Backup.Hosts = lists.First(vm.Backup.Hosts, maxRules)
 		}

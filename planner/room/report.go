@@ -53,6 +53,8 @@ type Sheet struct {
 	// Demand is that of all VMs, leases and holds together.
 	Demand *planner.Profile `json:"demand,omitempty"`
 	Holds  []Hold           `json:"holds,omitempty"`
+	// Sharing is empty if its agent is too old to know priorities.
+	Sharing CPUSharing `json:"sharing,omitzero"`
 	// Expected are its holds for the drains of other hosts.
 	Expected []Hold `json:"expected,omitempty"`
 	VMs      []VM   `json:"vms"` // sorted by ID
@@ -119,7 +121,8 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	balloonLimit := h.Thresholds.Memory
 	h.Thresholds = planner.Thresholds{} // they refuse nothing
 	h.Channels = planner.Channels{Network: listCertainLimits(h.Channels.Network)}
-	h = h.WithAssumedDemand()
+	whole := h.WithAssumedDemand()
+	h = whole.WithLowPriority()
 	pending, demands := h.Scenarios(now)
 	s := &Sheet{ID: h.ID, Name: h.Name, Zone: h.Zone, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
 		Memory:   (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
@@ -163,6 +166,8 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	s.Demand = planner.NewProfile(now, load.Demand)
 	slices.SortStableFunc(s.VMs, func(a, b VM) int { return cmp.Compare(a.Need.VM, b.Need.VM) })
 	s.VMs = slices.CompactFunc(s.VMs, func(a, b VM) bool { return a.Need.VM == b.Need.VM })
+	s.Sharing.ExtraLoss = pending.ExtraLoss
+	s.addSharing(&whole, now)
 	return s
 }
 
@@ -177,7 +182,7 @@ func listCertainLimits(channels []planner.Channel) []planner.Channel {
 
 // newLoad returns the limits of the host with a demand.
 func (s *Sheet) newLoad(d risk.Demand) risk.Host {
-	return risk.Host{Limits: s.Limits, Channels: planner.Channels{Network: s.Uplinks}.ByResource(), Demand: d}
+	return risk.Host{Limits: s.Limits, Channels: planner.Channels{Network: s.Uplinks}.ByResource(), ExtraLoss: s.Sharing.ExtraLoss, Demand: d}
 }
 
 // leastCores stands for no cores at all, since a limit of 0 means that there is no limit.
@@ -255,7 +260,7 @@ func (vm *VM) NewDrainHold() Hold {
 func OutlineVM(vm *planner.VM) planner.Need {
 	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Alias: vm.Alias, Method: vm.Method,
 		VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
-		MemoryNeed:  vm.NeededMemory(),
+		MemoryNeed: vm.NeededMemory(), CPUWeight: vm.CPUWeight,
 		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
 	return Outline(&n)
 }
@@ -266,7 +271,8 @@ const maxRules = 256
 // Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
 func Outline(n *planner.Need) planner.Need {
 	out := planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
-		Occupied:    n.Occupied,
+		Occupied: n.Occupied,
+		Priority: planner.Priority(CutText(string(n.Priority), maxText)), CPUWeight: n.CPUWeight,
 		Alias:       CutText(n.Alias, maxText),
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
 		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,

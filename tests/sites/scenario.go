@@ -56,6 +56,10 @@ type VMSpec struct {
 	With, Apart               string   // its affinity and its anti-affinity
 	OnHosts                   []string // of which it must run on one
 
+	// Priority is its rule of that name. CPUWeight is the cpu.weight of its cgroup; 0: the default.
+	Priority  string
+	CPUWeight uint
+
 	// Workload is what it needs on a host with a Model. Its Disks also divide DiskGiB equally among their pools.
 	Workload *hostmodel.Workload
 	// MovesDisks is the consent to copy its local disk. IsPrelaunch starts it paused, as the backup of a shut-off VM does.

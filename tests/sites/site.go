@@ -223,6 +223,9 @@ func (h *Host) Reinstall() {
 // AddVM starts a VM. One that is off is only defined.
 func (h *Host) AddVM(vm VMSpec) {
 	h.site.vms[vm.Name] = vm
+	if vm.CPUWeight > 0 {
+		h.site.World.SetCPUWeight(vm.Name, vm.CPUWeight)
+	}
 	if vm.IsOff {
 		if err := h.site.World.DefineVM(h.Name, vm.newDomain()); err != nil {
 			h.site.T.Fatal(err)
@@ -245,6 +248,7 @@ func (vm VMSpec) newDomain() platform.Domain {
 	for _, name := range vm.OnHosts {
 		d.Metadata.Hosts = append(d.Metadata.Hosts, platform.HostRule{Host: name, Level: "must"})
 	}
+	d.Metadata.Priority = vm.Priority
 	d.PinnedCPUs, d.IsPrelaunch, d.Metadata.MovesDisks = vm.CPUs, vm.IsPrelaunch, vm.MovesDisks
 	if vm.Workload != nil {
 		d.Taps = []string{"tap-" + vm.Name}

@@ -78,6 +78,7 @@ func (d *Driver) readSample(s *bpf.Sample) {
 	}
 	s.VCPU, s.VCPUWait = time.Duration(v.used*float64(time.Second)), time.Duration(v.waited*float64(time.Second))
 	s.Wait, s.Valid = s.VCPUWait, true
+	s.CPUWeight = d.w.guestOf(s.ID).Weight()
 	if v.process != nil {
 		v.process.CompleteSample(s)
 	}

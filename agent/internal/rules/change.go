@@ -46,6 +46,8 @@ func List(m *platform.Metadata) []api.Rule {
 			add(kind.Name, "", m.Mode)
 		case kind.Name == rulekind.Pin:
 			add(kind.Name, "", m.Pin)
+		case kind.Name == rulekind.Priority:
+			add(kind.Name, "", m.Priority)
 		case kind.Name == rulekind.Disks && m.MovesDisks, kind.Name == rulekind.PrivateNetworks && m.LeavesPrivateNetworks:
 			add(kind.Name, "", kind.Implied)
 		}
@@ -55,7 +57,8 @@ func List(m *platform.Metadata) []api.Rule {
 
 // storeRules is the inverse of List.
 func storeRules(m *platform.Metadata, list []api.Rule) {
-	m.Mode, m.Pin, m.MovesDisks, m.LeavesPrivateNetworks, m.Hosts = "", "", false, false, nil
+	m.Mode, m.Pin, m.Priority = "", "", ""
+	m.MovesDisks, m.LeavesPrivateNetworks, m.Hosts = false, false, nil
 	m.RuleLists().Update(func([]string) []string { return nil })
 
 	for _, r := range list {
@@ -70,6 +73,8 @@ func storeRules(m *platform.Metadata, list []api.Rule) {
 			m.Mode = r.Value
 		case r.Kind == rulekind.Pin:
 			m.Pin = r.Value
+		case r.Kind == rulekind.Priority:
+			m.Priority = r.Value
 		case r.Kind == rulekind.Disks:
 			m.MovesDisks = true
 		case r.Kind == rulekind.PrivateNetworks:
@@ -80,7 +85,7 @@ func storeRules(m *platform.Metadata, list []api.Rule) {
 
 // NewPolicy returns the rules in a VM's metadata as the planner takes them.
 func NewPolicy(m *platform.Metadata) planner.VMPolicy {
-	policy := planner.VMPolicy{Mode: planner.Mode(m.Mode), Pin: m.Pin}
+	policy := planner.VMPolicy{Mode: planner.Mode(m.Mode), Pin: m.Pin, Priority: planner.Priority(m.Priority)}
 	policy.RuleLists().Assign(m.RuleLists())
 
 	for _, r := range m.Hosts {

@@ -28,5 +28,5 @@ func (h *Host) AddedReweighed(d *Demand, w Reweighing) float64 {
 	}
 	history := newHistoryChange(h.Limits[CPU], &h.Demand[CPU], &d[CPU], 1)
 	history.weights = w
-	return max(0, total+history.sumScenarios(h.Demand[CPU].History, d[CPU].History))
+	return max(0, total+(1+h.ExtraLoss)*history.sumScenarios(h.Demand[CPU].History, d[CPU].History))
 }

@@ -192,10 +192,11 @@ func TestRulesAreReadInTheirProjectAndWrittenBack(t *testing.T) {
 	in.Own = map[string]string{"user.headroom.anti-affinity": "db, default_dns,group:Web", "user.headroom.host.should-not": "hv3", "user.headroom.pin": "no"}
 	maps.Copy(in.Config, in.Own)
 	in.Config["user.headroom.mode"] = "approve" // of a profile
+	in.Config["user.headroom.priority"] = "low"
 	m, daemon := newFake(t, in)
 	d := readFirst(t, m)
 	if got := fmt.Sprint(d.Metadata.AntiAffinity, d.Metadata.Hosts,
-		d.Metadata.Mode+d.Metadata.Pin); got != "[shop_db dns group:web] [{hv3 should-not}]approve" {
+		d.Metadata.Mode+d.Metadata.Pin+" "+d.Metadata.Priority); got != "[shop_db dns group:web] [{hv3 should-not}]approve low" {
 		t.Errorf("%s: %q", got, d.MigrationBlocker)
 	}
 	changed := d.Metadata.Clone()

@@ -34,7 +34,7 @@ func readRules(dom *platform.Domain, in *instance) {
 			continue
 		case kind == "pin" && isTrue(value):
 			values = []string{planner.PinHere}
-		case (kind == "pin" || kind == "mode") && len(values) > 1:
+		case rulekind.Find(kind).IsSingle && len(values) > 1:
 			values = nil
 		}
 		if len(values) == 0 {

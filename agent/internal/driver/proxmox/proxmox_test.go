@@ -37,6 +37,7 @@ func TestTagsAreReadAsMeant(t *testing.T) {
 		"headroom.host.must-not.pve3.example.org":               "headroom.host.must-not.pve3.example.org",
 		"headroom.mode.advise, headroom.anti-affinity.group+db": "headroom.mode.advise headroom.anti-affinity.group+db",
 		"headroom.affinity.must.db headroom.disks":              "headroom.disks.move headroom.affinity.db",
+		"headroom.priority.LOW":                                 "headroom.priority.low",
 		"headroom.host.should":                                  "tag headroom.host.should: host needs a name",
 		"headroom.mode.never":                                   `tag headroom.mode.never: unknown mode "never"`,
 	} {

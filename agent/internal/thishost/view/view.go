@@ -35,6 +35,8 @@ type View struct {
 	// Of all VMs since the agent's start, in core-seconds: the run-queue wait, and the part
 	// of the demand that no core served.
 	TotalWait, TotalUnserved float64
+	// LowPriorityUnserved is the part of TotalUnserved that VMs with low priority have lacked.
+	LowPriorityUnserved float64
 
 	Measured  host.Status // of the host as a whole
 	Resources resource.Host

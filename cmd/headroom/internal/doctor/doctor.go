@@ -54,6 +54,7 @@ func CheckHost(ctx context.Context, o Options) []Finding {
 	findings = append(findings, checkMemory(ctx, o.Client, cfg.LocateMemoryCeiling())...)
 	findings = append(findings, checkPower(ctx, o.Client, cfg)...)
 	findings = append(findings, CheckRules(ctx, o.Client, "")...)
+	findings = append(findings, checkCPUShares(ctx, o.Client)...)
 	return append(findings, checkPeers(ctx, o.Client, cfg)...)
 }
 
