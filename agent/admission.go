@@ -74,6 +74,8 @@ func (a *Agent) runGate(ctx context.Context) error {
 
 // noteMigratedAway handles the hypervisor's report that a VM has left, whoever has migrated it.
 func (a *Agent) noteMigratedAway(vm planner.VMID) {
+	a.habits.NoteDeparture(string(vm))
+
 	m, ok := a.migrations.LatestOutgoing(string(vm))
 	if isOwn := ok && (m.Ended == nil || time.Since(*m.Ended) < lateEventTime); !isOwn {
 		a.gate.NoteManualDeparture()

@@ -19,6 +19,7 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/advice/advisor"
+	"headroom/agent/internal/analysis/habits"
 	"headroom/agent/internal/analysis/importer"
 	"headroom/agent/internal/analysis/queries"
 	"headroom/agent/internal/capacity/failover"
@@ -152,6 +153,7 @@ type Agent struct {
 	canPace        bool           // as in driver.Traits
 	images         *images.Keeper // nil: this agent copies no disks
 	far            *vms.FarForecaster
+	habits         *habits.Keeper
 	mirror         *influxdb.Mirror // nil: no InfluxDB gets the history
 	historyQueries *queries.Service
 	source         *socket.Source
@@ -222,6 +224,7 @@ func New(o Options) (*Agent, error) {
 	}
 	a.far = &vms.FarForecaster{History: o.Store, Resources: vms.ForecastResources(o.Config.Planner), List: a.listVMs,
 		Location: time.Local, Logger: a.log, Results: a.farForecasts}
+	a.habits = a.newHabits()
 	a.cluster = peers.New(a.clusterOptions())
 	if err := a.openHistoryQueries(); err != nil {
 		return nil, err
@@ -264,8 +267,6 @@ func (a *Agent) Run(stop context.Context) error {
 			}
 		})
 	}
-	dirtyRates := vms.DirtyRateMeter{Measure: a.driver.DirtyRate, List: a.listVMs, Logger: a.log, Results: a.dirtyRates,
-		Migrating: func() []string { return a.driver.Snapshot().MovingVMs() }}
 	run("history", func(ctx context.Context) error { a.opts.Store.Run(ctx); return nil })
 	if a.mirror != nil {
 		run("influxdb", a.mirror.Run)
@@ -273,8 +274,9 @@ func (a *Agent) Run(stop context.Context) error {
 	run("driver", a.driver.Run)
 	run("inventory", a.takeInventories)
 	run("event handlers", a.runEventHandlers)
-	run("dirty rates", dirtyRates.Run)
+	run("dirty rates", a.newDirtyRateMeter().Run)
 	run("far forecasts", a.far.Run)
+	run("habits", a.habits.Run)
 	run("history backfill", a.newBackfill().Run)
 	run("history queries", a.historyQueries.Run)
 	run("loop", a.runLoop)
@@ -317,6 +319,11 @@ func (a *Agent) Run(stop context.Context) error {
 		err = errors.Join(cause, err)
 	}
 	return err
+}
+
+func (a *Agent) newDirtyRateMeter() *vms.DirtyRateMeter {
+	return &vms.DirtyRateMeter{Measure: a.driver.DirtyRate, List: a.listVMs, Logger: a.log, Results: a.dirtyRates,
+		Migrating: func() []string { return a.driver.Snapshot().MovingVMs() }}
 }
 
 func (a *Agent) runEventHandlers(ctx context.Context) error {
@@ -410,6 +417,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		Models:         a.models,
 		Relearn:        a.noteHistoryChanged,
 		History:        a.opts.Store,
+		OlderLoads:     a.habits,
 	}
 }
 

@@ -8,7 +8,9 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/internal/analysis/backfill"
+	"headroom/agent/internal/analysis/habits"
 	"headroom/agent/internal/analysis/queries"
+	"headroom/agent/internal/analysis/usage"
 	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/agent/records"
@@ -52,6 +54,11 @@ func (a *Agent) lacksHistory(vm string) bool {
 	return err == nil && len(points) == 0
 }
 
+func (a *Agent) newHabits() *habits.Keeper {
+	return habits.New(habits.Options{Store: a.opts.Store, Logger: a.log, Location: time.Local, View: a.view.Load,
+		ListEntries: func() []usage.Entry { return a.historyQueries.ListEntries() }})
+}
+
 func (a *Agent) newBackfill() *backfill.Service {
 	return backfill.New(backfill.Options{
 		Mesh: a.opts.Mesh, History: a.opts.Store, Logger: a.log,
@@ -63,6 +70,7 @@ func (a *Agent) newBackfill() *backfill.Service {
 // noteHistoryChanged discards what was derived from a VM's history, after older data was added to it.
 func (a *Agent) noteHistoryChanged(vm string) {
 	a.far.Relearn(vm)
+	a.habits.Relearn(vm)
 	a.historyQueries.ForgetVM(vm)
 }
 

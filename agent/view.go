@@ -152,6 +152,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	l.addResources(&h, list)
 	l.young.addToVMs(time.Now(), h.VMs)
 	l.addStorage(&h, list)
+	a.habits.AddToHost(&h, info.OtherGuests)
 	slices.SortFunc(h.VMs, func(a, b planner.VM) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return h
 }

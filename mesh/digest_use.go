@@ -17,7 +17,7 @@ const (
 type DigestUse struct {
 	Usable, Allocated, LargestVM Size  // of memory
 	CPUShare                     uint8 // mean demand in percent of the usable CPU, at most 255
-	Needed                       Size  // of Allocated; 0: all of it
+	Needed                       Size  // 0: as much as Allocated
 }
 
 // digestUseSize is the size of a DigestUse on the wire. Needed follows, unless an older agent has sent it.

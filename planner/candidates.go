@@ -22,6 +22,7 @@ type candidate struct {
 	memory           MiB
 	use              Capacity  // what it adds to HostUse
 	needed           MiB       // likewise to HostUse.Needed
+	freed            MiB       // what it takes from HostUse.Needed here
 	saved            risk.Risk // at this host
 	// memoryGain is for the memory that this host has allocated beyond what it has.
 	memoryGain CoreSeconds
@@ -61,6 +62,8 @@ type candidate struct {
 	// it does not move for evenness.
 	balanceTo   HostID
 	balanceGain CoreSeconds
+	// disturbance is the class of what its guests lose for that gain; lower is better.
+	disturbance float64
 }
 
 // newCandidate returns the candidate of some VMs of the host, given by their places.
@@ -78,6 +81,7 @@ func (s *source) newCandidate(places ...int) candidate {
 			c.arriving.Add(&s.demands[i], 1)
 		}
 	}
+	c.freed = s.findFreedMemory(&c)
 	c.memoryGain = s.memoryGain(c.use.Memory)
 	vm := c.vms[0]
 	c.VM, c.Name, c.Forecast = vm.ID, vm.Name, summariseForecast(&vm.CPU)
@@ -130,6 +134,7 @@ func (r *Round) rankCandidates() []candidate {
 	for i := range all {
 		c := &all[i]
 		r.assignBalance(c)
+		r.assignDisturbance(c)
 		e := r.evaluate(c, nil)
 		c.Refusals = append(r.ruleRefusals(c), e.Refusals...)
 		if c.step.Why != "" && len(c.Refusals) == 0 {
@@ -148,6 +153,7 @@ func (r *Round) rankCandidates() []candidate {
 	}
 	r.assignTurns(all)
 	slices.SortFunc(all, func(a, b candidate) int { return r.compareCandidates(&a, &b) })
+	r.sortByDisturbance(all)
 	for i := 0; r.h.Draining && i < len(all); i++ {
 		all[i].rank = i
 	}

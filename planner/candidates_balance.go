@@ -98,7 +98,7 @@ func (h *Host) useAt(now time.Time, p *Policy) *HostUse {
 	if len(h.missingData()) > 0 {
 		return nil
 	}
-	use := h.useAtPeak()
+	use := h.useAtPeak(now)
 	if p.Strategy == StrategySpread && h.WhyClosed() == "" && h.Avoided == "" {
 		use.IsQuiet = !CauseBalance.QuietUntil(now, 0, p.FindQuietPeriods(now)).IsZero()
 		use.Spreads = !use.IsQuiet
@@ -329,7 +329,7 @@ func (r *Round) whyUnsettled(c *candidate) string {
 func (s *source) balanceGain(c *candidate, there *HostUse, coresThere Cores) CoreSeconds {
 	vm, usable := c.use, s.h.usableCapacity()
 	usedHere, usedThere := Cores(s.use.CPUShare)*usable.CPU, Cores(there.CPUShare)*coresThere
-	byMemory := memoryPrice(s.use.Usable, s.use.Needed) - memoryPrice(s.use.Usable, s.use.Needed-c.needed) +
+	byMemory := memoryPrice(s.use.Usable, s.use.Needed) - memoryPrice(s.use.Usable, s.use.Needed-c.freed) +
 		memoryPrice(there.Usable, there.findNeeded()) - memoryPrice(there.Usable, there.findNeeded()+c.needed)
 	byCores := coresPrice(usable.CPU, usedHere) - coresPrice(usable.CPU, usedHere-vm.CPU) +
 		coresPrice(coresThere, usedThere) - coresPrice(coresThere, usedThere+vm.CPU)
@@ -382,7 +382,7 @@ func (s *source) findStrandedVM(c *candidate, to HostID, there *HostUse) MiB {
 func (s *source) addBalanceGain(e *Evaluation, c *candidate, dst *destination) (whyNot string) {
 	gain := c.balanceGain
 	if dst != nil {
-		if why := cmp.Or(s.whyNotEvener(c, dst.Host, dst.Use), s.whyHarmful(e, c, dst)); why != "" {
+		if why := cmp.Or(s.whyNotEvener(c, dst.Host, dst.Use), s.whyHarmful(e, c, dst), s.whyForetold(c, dst)); why != "" {
 			return why
 		}
 		gain = s.balanceGain(c, dst.Use, dst.Usable.CPU)

@@ -41,7 +41,7 @@ func (u *HostUse) findAddedExcess(more MiB) MiB {
 
 // isExcessHarmless reports whether the host has an excess that no operator has ruled out, and that its guests do not need.
 func (s *source) isExcessHarmless() bool {
-	return s.excess > 0 && s.h.HasNoCeiling && s.use.Needed <= limitOfMemory(s.use.Usable, s.h.MergedMemory)
+	return s.excess > 0 && s.h.HasNoCeiling && s.use.Needed-s.kept <= limitOfMemory(s.use.Usable, s.h.MergedMemory)
 }
 
 // memoryGain is what it gains that some memory leaves a host with an excess.
@@ -79,7 +79,8 @@ func (r *Round) hasAvoidableExcess() bool {
 func (s *source) weighExcess(e *Evaluation, c *candidate, dst *destination, added risk.Risk) {
 	isShifted := s.h.HasNoCeiling && dst.Use.findAddedExcess(c.use.Memory) > 0
 	isHarmful := s.isExcessHarmless() && CoreSeconds(added.Total-c.saved.Total) > s.p.Price()
-	if isShifted || isHarmful {
+	isForetold := e.MemoryGain > 0 && s.isExcessHarmless() && s.whyForetold(c, dst) != ""
+	if isShifted || isHarmful || isForetold {
 		e.Gain -= e.MemoryGain
 		e.MemoryGain = 0
 	}

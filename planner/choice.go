@@ -150,6 +150,7 @@ func (s *search) guessOthers() {
 		offer.Refusals = slices.DeleteFunc(slices.Clone(offer.Refusals), func(r Refusal) bool { return !r.holdsForAnyVM() })
 		offer.Partners, offer.PreferenceScore, offer.Companions = nil, 0, 0
 		offer.Counted, dst.counted = nil, nil
+		offer.Foretold = Foretold{}
 		for i := 1; i < len(s.candidates); i++ {
 			c, offer, dst := &s.candidates[i], offer, dst
 			if dst.Offer = &offer; c.vms[0].HugePageKiB != first.c.vms[0].HugePageKiB {

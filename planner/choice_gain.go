@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/internal/blocker"
+	"headroom/internal/longterm"
 	"headroom/internal/quiet"
 	"headroom/planner/internal/risk"
 )
@@ -97,6 +98,9 @@ type source struct {
 	use     HostUse
 	excess  MiB
 	balance balance
+	// growth is nil unless guests that are off have a place. kept is the part of use.Needed that is for them.
+	growth *longterm.Growth
+	kept   MiB
 	// shortPools are its storage pools that are short of space.
 	shortPools []StorageSpace
 	// quiet are its own quiet hours, and peerQuiet those for load balancing of the probed hosts.
@@ -137,7 +141,9 @@ func (s *source) formatText(format string, args ...any) string {
 func newLeanSource(now time.Time, h Host, p Policy) *source {
 	h = h.withYieldingCores().WithAssumedDemand().countLowPriority(nil, !h.Draining)
 	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: h.listScenarios(now), loads: resourceLoads{grid: h.forecastGrid()}}
-	s.use, s.excess = h.useAtPeak(), h.excessMemory()
+	s.use, s.excess = h.useAtPeak(now), h.excessMemory()
+	s.growth = h.sumGrowth()
+	s.kept = MiB(findKept(s.growth, now).MemoryMiB)
 	s.shortPools = h.listShortPools()
 	s.host = h.stayingRiskHost(now, s.demands)
 	s.expectsShortage = s.isShortSoon() || s.isShortLater()
@@ -380,6 +386,9 @@ func (s *source) needOf(c *candidate, vm *VM) Need {
 	if vm.counted != nil {
 		n.Profile.demand = vm.withWholeDemand().scenarios(s.now, s.h.Lookahead)
 	}
+	if c.duty == "" && c.balanceGain+c.memoryGain > 0 {
+		n.OlderLoad = s.sumOlderLoads(c)
+	}
 	return n
 }
 
@@ -432,7 +441,7 @@ func compareOptions(a, b *option) int {
 		compareFalseFirst(a.dst.Companions == 0, b.dst.Companions == 0),
 		compareFalseFirst(a.losesBackup(), b.losesBackup()),
 		compareFalseFirst(a.lacksCPUs(), b.lacksCPUs()),
-		compareFalseFirst(a.EvenGain > 0, b.EvenGain > 0), cmp.Compare(a.turn, b.turn), cmp.Compare(b.worth, a.worth),
+		compareFalseFirst(a.EvenGain > 0, b.EvenGain > 0), cmp.Compare(a.turn, b.turn), compareDisturbance(a, b), cmp.Compare(b.worth, a.worth),
 		cmp.Compare(a.DestP90, b.DestP90), cmp.Compare(a.To, b.To), cmp.Compare(a.VM, b.VM))
 }
 

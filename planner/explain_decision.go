@@ -226,7 +226,8 @@ func (d Decision) withAnswers(e *Evaluation, refused []RefusedDestination, p *Po
 	d.Refused, d.RefusedKinds = lists.First(slices.Concat(refused, d.Refused), p.MaxRefused), kinds
 	if d.Need != nil { // a record does not need the whole week
 		need := *d.Need
-		need.Profile, d.Need = nil, &need
+		need.Profile, need.OlderLoad, need.UsualHours = nil, nil, nil
+		d.Need = &need
 	}
 	switch {
 	case e != nil:

@@ -310,6 +310,7 @@ func (n Need) OnCoresOf(speed float64) Need {
 		most := float64((&VM{VCPUs: n.VCPUs}).maxCPU())
 		n.CPU, n.Profile = n.CPU.cappedAt(most), n.Profile.withScaledCPU(r, most)
 		n.Gain *= CoreSeconds(r)
+		n.OlderLoad = n.OlderLoad.Scale(r)
 		n.CoreSpeed = speed
 	}
 	return n
@@ -321,6 +322,7 @@ func (o Offer) OnCoresOf(speed float64) Offer {
 	if r := coreRatio(o.CoreSpeed, speed); r != 1 {
 		o.Usable.CPU *= Cores(r)
 		o.Thresholds.CPU *= Cores(r)
+		o.Foretold.Overload.CoreSeconds *= r
 		o.CPU = o.CPU.scaledBy(r)
 		o.Far = o.Far.withScaledCPU(r)
 		o.Profile = o.Profile.withScaledCPU(r, maxScenario)

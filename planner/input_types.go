@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"headroom/internal/blocker"
+	"headroom/internal/longterm"
 	"headroom/predict"
 )
 
@@ -167,6 +168,9 @@ type VM struct {
 	Directions Directions `json:"directions,omitzero"`
 	// EndsIn is when the VM is expected to be shut down, from now; 0: it is not.
 	EndsIn time.Duration `json:"ends_in_ns,omitempty"`
+	// UsualHours are those in which it is expected to run; nil: all. OlderLoad is its CPU demand of the last months; nil: not known.
+	UsualHours *longterm.Hours `json:"usual_hours,omitempty"`
+	OlderLoad  *longterm.Load  `json:"older_load,omitempty"`
 	// Observed is what was measured: the demand that is likely to last, and that of the last week.
 	Observed Observations `json:"-"`
 	// NowCPU is the present demand in cores, NowUnserved the part of it that waits for
@@ -249,119 +253,6 @@ type FarDemand struct {
 	Network *Demand `json:"network,omitempty"`
 }
 
-// Need is what a VM requires of a host. It travels in a probe and is kept in a
-// lease.
-type Need struct {
-	VM      VMID    `json:"vm"`
-	Name    string  `json:"name"`
-	Alias   string  `json:"alias,omitempty"` // as in VM
-	From    HostID  `json:"from"`
-	Memory  MiB     `json:"memory_mib"`
-	VCPUs   int     `json:"vcpus,omitempty"`
-	CPU     Demand  `json:"cpu"`
-	Mem     *Demand `json:"mem,omitempty"`
-	Disk    *Demand `json:"disk,omitempty"`
-	Network *Demand `json:"network,omitempty"`
-	Routes  Routes  `json:"routes,omitzero"`
-	// Occupied is VM.MemoryNeed, and stands for Mem in a need without forecasts; 0: the VM may occupy all its memory.
-	Occupied   MiB             `json:"occupied_mib,omitempty"`
-	Overcommit OvercommitScope `json:"overcommit,omitempty"`
-	// OperatorRatio is how far the operator has overcommitted the source, or has allowed it; up to 1: not at all.
-	OperatorRatio float64 `json:"operator_ratio,omitempty"`
-	// RelievesMemory is true if the source runs out of memory.
-	RelievesMemory bool `json:"relieves_memory,omitempty"`
-	// Method is how the guest migrates. With MethodOffline, Memory and CPU are 0.
-	Method Method `json:"method,omitempty"`
-	// CoreSpeed is that of the cores in which CPU and Far are, as Host.CoreSpeed.
-	CoreSpeed float64 `json:"core_speed,omitempty"`
-	// Far is the demand of the next day; nil: it is not known.
-	Far *FarDemand `json:"far,omitempty"`
-	// Profile is the demand in all scenarios; nil: the source is an older agent.
-	Profile      *Profile   `json:"profile,omitempty"`
-	Affinity     []string   `json:"affinity,omitempty"`
-	CPUModel     string     `json:"cpu_model,omitempty"`
-	MachineType  string     `json:"machine_type,omitempty"`
-	HugePageKiB  int        `json:"huge_page_kib,omitempty"` // as in VM
-	Pools        []string   `json:"pools,omitempty"`
-	Networks     []string   `json:"networks,omitempty"`
-	Disks        []Disk     `json:"disks,omitempty"`
-	Hardware     Hardware   `json:"hardware,omitzero"`
-	Placement    Placement  `json:"placement,omitzero"`
-	Pin          string     `json:"pin,omitempty"`
-	AntiAffinity []string   `json:"anti_affinity,omitempty"`
-	PreferNear   []string   `json:"prefer_near,omitempty"`
-	PreferApart  []string   `json:"prefer_apart,omitempty"`
-	Hosts        []HostRule `json:"hosts,omitempty"`
-	Partners     []string   `json:"partners,omitempty"`
-	// Priority and CPUWeight are the VM's. An older agent ignores them.
-	Priority  Priority `json:"priority,omitempty"`
-	CPUWeight float64  `json:"cpu_weight,omitempty"`
-	// Uncounted is set in a capacity report: the CPU demand of a VM with low priority that Profile leaves out.
-	Uncounted *Profile `json:"uncounted,omitempty"`
-	// SourceLoad is the highest demand that the source expects in any step, as a
-	// share of its usable cores.
-	SourceLoad float64 `json:"source_load,omitempty"`
-	// SourceDiskLoad and SourceNetworkLoad are the same for its traffic.
-	SourceDiskLoad    float64 `json:"source_disk_load,omitempty"`
-	SourceNetworkLoad float64 `json:"source_network_load,omitempty"`
-	// SourceDiskThreshold is assumed of a destination that has not learned its own.
-	SourceDiskThreshold BytesPerSecond `json:"source_disk_threshold,omitempty"`
-	// Drain says that the move needs no gain. The destination then fills up to Policy.High.
-	Drain bool `json:"drain,omitempty"`
-	// Forced says that the VM may run beside those that its anti-affinity excludes, or theirs.
-	Forced bool `json:"forced,omitempty"`
-	// Home is the one that the VM has after this move.
-	Home Home `json:"home,omitzero"`
-	// Gain is the risk that the source would lose, less the cost of the move. The destination
-	// refuses to take on more.
-	Gain CoreSeconds `json:"gain_core_s,omitempty"`
-	// ReliefConcurrency is among how many concurrent copies a VM may arrive that leaves against contention. It is 0 for
-	// other migrations, and from an older agent.
-	ReliefConcurrency int `json:"relief_concurrency,omitempty"`
-	// AwaitedHost is as in State. That host keeps a place in its queue for the source.
-	AwaitedHost HostID `json:"awaited_host,omitempty"`
-	// Tentative says that the source only asks. No host makes room for the VM.
-	Tentative bool `json:"tentative,omitempty"`
-	// MakesRoomFor is a VM of the destination that leaves once this VM has left its
-	// source, because it then has room there.
-	MakesRoomFor VMID `json:"makes_room_for,omitempty"`
-	// SwapsWith is the host on which MakesRoomFor ran when it asked for room.
-	SwapsWith HostID `json:"swaps_with,omitempty"`
-	// IsApproved is true for a step of the cluster's plan. An operator then completes the swap, which that host has not asked for.
-	IsApproved bool `json:"approved,omitempty"`
-	// Operator says that a person started the migration. A paused host accepts it.
-	Operator bool `json:"operator,omitempty"`
-	// DiskProblems say why Disks are not the same at the destination. The destination
-	// sets them after it looked, before it makes an offer.
-	DiskProblems []string `json:"-"`
-	// HardwareProblems say what the VM would lack at the destination, likewise.
-	HardwareProblems []string `json:"-"`
-	// ZoneRefusals are what the other hosts of the destination's zone have against the VM, likewise.
-	ZoneRefusals []Refusal `json:"-"`
-	// CompareTimedOut says that the destination ran out of time while it looked. Its
-	// problems may be gone at the next probe.
-	CompareTimedOut bool `json:"-"`
-}
-
-// Lease is a slot reserved for one VM and one migration. Host.Leases must not
-// contain expired ones.
-type Lease struct {
-	ID      LeaseID   `json:"id"`
-	Attempt Attempt   `json:"attempt"`
-	Until   time.Time `json:"until,omitzero"`
-	Need    Need      `json:"need"`
-}
-
-// Incoming is a VM that is being copied to this host.
-type Incoming struct {
-	Lease   LeaseID `json:"lease"`
-	Attempt Attempt `json:"attempt"`
-	Need    Need    `json:"need"`
-	// Stranded says that the copy is complete and its source silent. It takes room, and does
-	// not keep other VMs from coming in.
-	Stranded bool `json:"stranded,omitempty"`
-}
-
 // ClusterView is what a host knows of the cluster's membership.
 type ClusterView struct {
 	Stable bool   `json:"stable"`
@@ -427,6 +318,8 @@ type Host struct {
 	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
 	// What is Tentative makes no VM leave either.
 	Held []Need `json:"held,omitempty"`
+	// OffGuests keep their places against optional migrations.
+	OffGuests longterm.OffGuests `json:"off_guests,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone, or for their risk alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`
 	swapTerms  *swapTerms  // see State.WithSwap; may be nil

@@ -53,6 +53,8 @@ type Offer struct {
 	Use *HostUse `json:"use,omitempty"`
 	// BalanceQuiet is the current or the next period in which it takes no VMs for automatic load balancing.
 	BalanceQuiet quiet.Period `json:"balance_quiet,omitzero"`
+	// Foretold answers Need.OlderLoad.
+	Foretold Foretold `json:"foretold,omitzero"`
 	// CPU is the joint demand at the destination without the VM.
 	CPU Demand `json:"cpu"`
 	// Disk and Network are the joint traffic at the destination, if TrafficLimits has a
@@ -111,7 +113,7 @@ func nearNeedOf(vm *VM, src *Host) Need {
 		VM: vm.ID, Name: vm.Name, Alias: vm.Alias, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
 		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools,
 		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
-		Pin: vm.Policy.Pin, Hosts: vm.Policy.Hosts, Priority: vm.Policy.Priority, CPUWeight: vm.CPUWeight,
+		Pin: vm.Policy.Pin, Hosts: vm.Policy.Hosts, Priority: vm.Policy.Priority, CPUWeight: vm.CPUWeight, UsualHours: vm.UsualHours,
 		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMigration(src),
 	}
 	n.RuleLists().Assign(vm.Policy.RuleLists())
@@ -184,6 +186,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	}
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
 	o.BalanceQuiet = p.FindQuietPeriods(now).Balancing
+	o.Foretold = h.foretellArrival(&need, now)
 	h = h.withoutVM(need.MakesRoomFor)
 	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))
 	d := loads.demands()

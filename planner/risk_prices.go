@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"headroom/planner/internal/risk"
 )
@@ -13,7 +14,7 @@ type HostUse struct {
 	// Usable is the memory that VMs may have, and Allocated what VMs and reservations have of it.
 	Usable    MiB `json:"usable_mib"`
 	Allocated MiB `json:"allocated_mib"`
-	// Needed is the sum of their VM.NeededMemory. An older agent leaves it 0.
+	// Needed is the sum of their VM.NeededMemory. Digests and offers add what is kept for guests that are off. An older agent leaves it 0.
 	Needed MiB `json:"needed_mib,omitempty"`
 	// LargestVM is the memory of its largest VM that can be migrated.
 	LargestVM MiB `json:"largest_vm_mib"`
@@ -62,9 +63,11 @@ func (h *Host) Use() HostUse {
 		Needed: MiB(finiteOrZero(float64(needed))), LargestVM: h.largestVM(nil), CPUShare: shareOf(used.CPU, usable.CPU+h.YieldingCores)}
 }
 
-// useAtPeak returns Use while the host's own work takes most memory, so that a periodic job does not move VMs each time.
-func (h *Host) useAtPeak() HostUse {
+// useAtPeak returns Use while the host's own work takes most memory, and its guests that are off run. So neither a
+// periodic job nor the night moves VMs each time.
+func (h *Host) useAtPeak(now time.Time) HostUse {
 	use := h.Use()
+	h.addOffGuests(&use, now)
 	use.Usable = max(0, use.Usable-h.RecurringMemory)
 	return use
 }

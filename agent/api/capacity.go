@@ -153,6 +153,8 @@ type Capacity struct {
 	Runway *Runway `json:"runway,omitempty"`
 	// Peaks are compared with the capacity after the failure of the largest host. They do not affect Fits.
 	Peaks []StoredPeak `json:"peaks,omitempty"`
+	// Comeback is compared likewise. It is absent unless guests that are off usually run within a week.
+	Comeback *Comeback `json:"comeback,omitempty"`
 	// Scenario is the change that the answer assumes. Unplaced are the VMs that then fit nowhere even with all hosts up.
 	Scenario *Scenario    `json:"scenario,omitempty"`
 	Unplaced []HomelessVM `json:"unplaced,omitempty"`

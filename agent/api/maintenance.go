@@ -45,6 +45,8 @@ type DrainPlan struct {
 	Destinations []DrainDestination `json:"destinations,omitempty"`
 	// Peaks are compared with the capacity of the hosts that take VMs meanwhile. They do not affect Fits.
 	Peaks []StoredPeak `json:"peaks,omitempty"`
+	// Comeback is compared likewise. It is absent unless guests that are off usually run during the drain.
+	Comeback *Comeback `json:"comeback,omitempty"`
 	// Forced says that this is the plan of a forced drain. Else MoreWithForce counts the VMs that only that would move.
 	Forced        bool `json:"forced,omitempty"`
 	MoreWithForce int  `json:"more_with_force,omitempty"` // how many VMs only a forced drain would move

@@ -48,7 +48,13 @@ func explainPeaks(peaks []StoredPeak, situation string, namesAll bool) (sentence
 	return sentences
 }
 
-// ExplainPeaks names the stored peaks that would break N+1, and after a scenario all of them.
+// ExplainPeaks names the stored peaks and the guests that are off which would break N+1, and after a scenario all of them.
 func (c Capacity) ExplainPeaks() []string {
-	return explainPeaks(c.Peaks, "after a host failure", c.Scenario != nil)
+	const situation = "after a host failure"
+
+	sentences := explainPeaks(c.Peaks, situation, c.Scenario != nil)
+	if c.Comeback.IsShort() || c.Scenario != nil {
+		sentences = append(sentences, c.Comeback.explain(situation)...)
+	}
+	return sentences
 }

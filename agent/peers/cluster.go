@@ -90,6 +90,8 @@ type Options struct {
 	Read func(ctx context.Context, target string) api.Reply
 	// History has what VMs take along.
 	History History
+	// OlderLoads travel with their VMs; nil: none are kept.
+	OlderLoads OlderLoads
 	// Relearn is called when the history of a VM has changed; nil: nobody wants to know.
 	Relearn func(vm string)
 }

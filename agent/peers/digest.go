@@ -32,7 +32,7 @@ func (c *Cluster) PublishDigest(host planner.Host, hasVMs bool, now time.Time) {
 	if u := own.Use; u != nil {
 		d.Use = mesh.DigestUse{Usable: mesh.SizeOf(float64(u.Usable)), Allocated: mesh.SizeOf(float64(u.Allocated)),
 			LargestVM: mesh.SizeOf(float64(u.LargestVM)), CPUShare: pressureByte(u.CPUShare)}
-		if u.Needed < u.Allocated {
+		if u.Needed != u.Allocated {
 			d.Use.Needed = mesh.SizeOf(float64(u.Needed))
 		}
 		if u.Spreads {

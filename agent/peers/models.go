@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/vms"
+	"headroom/internal/longterm"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -28,6 +29,9 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 		}
 		history, err := vms.ReadPast(c.opts.History, string(vm), time.Now())
 		errs = append(errs, err)
+		if len(history) > 0 && c.opts.OlderLoads != nil {
+			history[0].OlderLoad = c.opts.OlderLoads.FindLoad(string(vm))
+		}
 		for _, p := range history {
 			p.CoreSpeed = speed
 			errs = append(errs, c.sendJSON(to, methodHistory, p))
@@ -36,6 +40,13 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 			c.log.Info("a VM's forecast models were not sent completely; the destination will train new ones", "vm", vm, "err", err)
 		}
 	})
+}
+
+// OlderLoads keeps the CPU demand of VMs from before the history that is sent in full.
+type OlderLoads interface {
+	// FindLoad returns nil if none is known.
+	FindLoad(vm string) *longterm.Load
+	ReceiveLoad(vm string, load *longterm.Load)
 }
 
 // ExpectKnowledge lets a host send what it knows of a VM that has come without a lease.
@@ -94,6 +105,9 @@ func (c *Cluster) answerHistory(_ context.Context, from mesh.HostID, body []byte
 	points = slices.DeleteFunc(points, func(point history.Point) bool { return point.At.After(now) })
 	if err := c.opts.History.Import(history.Key{VM: p.VM, Signal: signal}, points); err != nil {
 		return nil, err
+	}
+	if p.OlderLoad != nil && c.opts.OlderLoads != nil {
+		c.opts.OlderLoads.ReceiveLoad(p.VM, p.OlderLoad.Scale(sender.CoresPerCore(host.CoreSpeed)))
 	}
 	if c.opts.Relearn != nil { // the VM may be here already
 		c.opts.Relearn(p.VM)

@@ -80,6 +80,7 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	if need.Method != planner.MethodLive {                                              // its load is not checked, so its lease must not reserve any
 		need.CPU = planner.ConstantDemand(0)
 		need.Mem, need.Disk, need.Network, need.Far, need.Profile = nil, nil, nil, nil, nil
+		need.OlderLoad = nil
 	}
 	limitOvercommit(&need)
 	if c.entersZone(&need) {

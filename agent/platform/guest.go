@@ -9,6 +9,10 @@ type OtherGuest struct {
 	Reason string
 	// Advice says how an operator moves it, with HOST for the destination, or what else to do.
 	Advice string
+	// Reference is the Domain.Reference of a guest that is shut off.
+	Reference string
+	// IsTemplate is true for a guest that cannot start.
+	IsTemplate bool
 	// IsHidden is true for a running guest of the platform that the agent has no privilege to see.
 	IsHidden bool
 }

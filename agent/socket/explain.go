@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -36,7 +37,7 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 	} else if text := d.Decision.ExplainVM(vm.ID, s.opts.Policy()); isHere && text != "" {
 		out.Text = slices.Insert(out.Text, 0, "About "+vm.Name+": "+text+".")
 	}
-	out.Note = s.explainBalancer(&vm)
+	out.Note = cmp.Or(s.explainBalancer(&vm), explainKeptMemory(&host))
 	if out.Note != "" {
 		out.Text = append(out.Text, out.Note)
 	}
@@ -56,6 +57,15 @@ func (s *Source) explainBalancer(vm *planner.VM) string {
 		return "headroom does not migrate " + vm.Name + " by itself: " + blocker.BalancerText + "."
 	}
 	return planner.DescribeOtherBalancer(name) + "."
+}
+
+// explainKeptMemory says why a host counts as fuller than its running guests make it; empty: it does not.
+func explainKeptMemory(host *planner.Host) string {
+	kept := host.DescribeKeptMemory(time.Now())
+	if kept == "" {
+		return ""
+	}
+	return host.Name + " " + kept + ". Load balancing counts that memory as used."
 }
 
 // newExplanation tells a decision with what is known of it since. vm is the VM that the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/history"
+	"headroom/internal/longterm"
 )
 
 // Past is what was kept of one signal of a VM. It travels with the VM, so that the new host
@@ -24,6 +25,8 @@ type Past struct {
 	Peaks []byte `json:"peaks,omitempty"`
 	// CoreSpeed is that of the host that sends it. Older agents send none.
 	CoreSpeed float64 `json:"core_speed,omitempty"`
+	// OlderLoad is only beside the first signal. Older agents send none.
+	OlderLoad *longterm.Load `json:"older_load,omitempty"`
 }
 
 const maxHistoryMeans = int(farMemory/farInterval) + 1

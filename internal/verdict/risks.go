@@ -110,7 +110,7 @@ const NotChecked = "N+1 unknown: the capacity could not be checked."
 
 // HasExcessPeak reports whether a peak of the stored history would not fit after a failure.
 func HasExcessPeak(c *api.Capacity) bool {
-	return slices.ContainsFunc(c.Peaks, func(p api.StoredPeak) bool { return p.Level > p.Capacity })
+	return c.Comeback.IsShort() || slices.ContainsFunc(c.Peaks, func(p api.StoredPeak) bool { return p.Level > p.Capacity })
 }
 
 func (r *risks) addStorageState(code api.CauseCode, name, host, state string) {

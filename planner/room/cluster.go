@@ -34,7 +34,7 @@ type Cluster struct {
 // planner.Host.CoreSpeed.
 func NewCluster(reports []*Sheet, coreSpeed float64, p planner.Policy, now time.Time) *Cluster {
 	var hosts []*host
-	for _, s := range reports {
+	for _, s := range dropStandbys(reports) {
 		hosts = append(hosts, newHost(s, coreSpeed, now))
 	}
 	slices.SortFunc(hosts, compareNames)
@@ -104,6 +104,7 @@ type host struct {
 	deferred  *deferredLoad       // nil: load is complete
 	hash      uint64              // of its ID
 	free      map[int]planner.MiB // see Sheet.listUnallocated
+	kept      planner.MiB         // for its guests that are off
 	residents []*planner.Need     // its VMs, its slots, and the VMs that it expects
 	added     []*planner.Need     // those of residents that the question has put there
 	ruled     []*planner.Need     // those of residents that have rules about other VMs
@@ -137,6 +138,7 @@ func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
 		h.residents = append(h.residents, &s.Expected[i].Need)
 	}
 	h.ruled = appendRuled(nil, h.residents)
+	h.kept = h.findKept(now)
 	return h
 }
 
@@ -264,7 +266,7 @@ func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand
 		}
 	}
 	usable := planner.Capacity{CPU: planner.Cores(h.load.Limits[risk.CPU]), Memory: h.Memory}
-	used := planner.Capacity{CPU: planner.Cores(h.load.Demand.At(risk.CPU, risk.Present)), Memory: h.Memory - h.findMostFree()}
+	used := planner.Capacity{CPU: planner.Cores(h.load.Demand.At(risk.CPU, risk.Present)), Memory: h.Memory - h.findMostFree() + h.kept}
 	crowding := c.policy.CrowdingPrice((h.peak+h.load.Share(risk.Present, demand))/2) + c.policy.PlacementPrice(usable, used, use)
 	crowding += c.priceExcess(h, use.Memory)
 	saved := planner.Cores(o.preferences)*c.policy.PreferenceCores + planner.Cores(o.partners)*c.policy.PartnerCores

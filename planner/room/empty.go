@@ -46,7 +46,7 @@ func (s *Sheet) CheckEmpty() error {
 	switch {
 	case s == nil:
 		return errors.New("it sent no capacity report")
-	case len(s.VMs)+len(s.Holds)+len(s.Expected)+len(s.Containers)+len(s.ShutOff) > 0 || s.Absence != nil || s.Closed != "":
+	case len(s.VMs)+len(s.Holds)+len(s.Expected)+len(s.Containers)+len(s.ShutOff)+len(s.OffGuests) > 0 || s.Absence != nil || s.Closed != "":
 		return errors.New("its capacity report is not that of an empty host")
 	}
 	if err := new(*s).checkAndTrim(false); err != nil {

@@ -101,7 +101,10 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 		return "must stay with " + u.companion.Name
 	}
 	if u.isOptional {
-		return cmp.Or(u.describeBackupLoss(h), u.whyHarmful(h))
+		return cmp.Or(u.describeBackupLoss(h), u.whyHarmful(h), h.whyKept(u.needs, p.now))
+	}
+	if u.from == nil && h.hasMemoryFor(u.needs...) { // a new VM
+		return h.whyKept(u.needs, p.now)
 	}
 	if u.keepsBackup {
 		return u.describeBackupLoss(h)

@@ -79,6 +79,11 @@ func (s *Sheet) EncodePage(q Query) ([]byte, error) {
 	if len(rest) > maxPageBytes-profileBytes && len(s.Uplinks) > 0 {
 		return s.withoutUplinks().EncodePage(q)
 	}
+	if len(rest) > maxPageBytes-profileBytes && len(s.OffGuests) > 0 {
+		shorter := *s
+		shorter.OffGuests = s.OffGuests[:len(s.OffGuests)/2]
+		return shorter.EncodePage(q)
+	}
 	var vms, profiles [][]byte
 	var profile []byte
 	if q.AcceptsBinary {
@@ -230,7 +235,7 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		ok = ok && isAmount(max(*s.Unneeded, -*s.Unneeded))
 	}
 	ok = ok && isAmount(s.Usable) && isAmount(s.BalloonTarget) && isAmount(s.BalloonLimit)
-	ok = ok && s.HA.IsValid() && s.Sharing.isValid()
+	ok = ok && s.HA.IsValid() && s.Sharing.isValid() && s.OffGuests.IsValid()
 	s.Expected = lists.First(s.Expected, MaxExpected)
 	for _, holds := range [][]Hold{s.Holds, s.Expected} {
 		for i := range holds {

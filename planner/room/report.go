@@ -7,6 +7,7 @@ import (
 
 	"headroom/internal/blocker"
 	"headroom/internal/hamodel"
+	"headroom/internal/longterm"
 	"headroom/internal/voting"
 	"headroom/planner"
 	"headroom/planner/internal/lists"
@@ -58,6 +59,8 @@ type Sheet struct {
 	// Expected are its holds for the drains of other hosts.
 	Expected []Hold `json:"expected,omitempty"`
 	VMs      []VM   `json:"vms"` // sorted by ID
+	// OffGuests are as in planner.Host, with the load of their last week.
+	OffGuests longterm.OffGuests `json:"off_guests,omitempty"`
 
 	// NewSheet leaves the fields below empty, and VM.DrainStays too. They are for the agent to set.
 
@@ -130,6 +133,7 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	s.Uplinks = h.Channels.Network
 	s.Avoided, s.RecurringMemory, s.Payback = h.Avoided, h.RecurringMemory, pending.Payback
 	s.BalloonLimit = balloonLimit
+	s.OffGuests = describeOffGuests(&h)
 	s.addMemory(&h, p)
 	s.closeIfExhausted(&h)
 	for _, o := range holds {
@@ -260,7 +264,7 @@ func (vm *VM) NewDrainHold() Hold {
 func OutlineVM(vm *planner.VM) planner.Need {
 	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Alias: vm.Alias, Method: vm.Method,
 		VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
-		MemoryNeed: vm.NeededMemory(), CPUWeight: vm.CPUWeight,
+		MemoryNeed: vm.NeededMemory(), CPUWeight: vm.CPUWeight, UsualHours: vm.UsualHours,
 		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
 	return Outline(&n)
 }
@@ -271,7 +275,7 @@ const maxRules = 256
 // Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
 func Outline(n *planner.Need) planner.Need {
 	out := planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
-		Occupied: n.Occupied,
+		Occupied: n.Occupied, UsualHours: n.UsualHours,
 		Priority: planner.Priority(CutText(string(n.Priority), maxText)), CPUWeight: n.CPUWeight,
 		Alias:       CutText(n.Alias, maxText),
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},

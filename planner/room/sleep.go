@@ -184,6 +184,8 @@ func (s *sleepCheck) whyNeeded(h *host) string {
 		return "it has a planned drain"
 	case len(h.Expected) > 0:
 		return "it has reserved capacity for the drain of another host"
+	case s.mustPay && h.whyAwaited(s.cluster.now) != "":
+		return h.whyAwaited(s.cluster.now)
 	case s.keepsFailover && len(s.cluster.hosts) <= 2:
 		return "a single host cannot provide N+1"
 	case s.keepsFailover && s.cluster.countZones(nil) == 2 && s.cluster.countZones(h) == 1:
@@ -257,7 +259,7 @@ func (s *sleepCheck) whyTooFew(after *Cluster) string {
 
 	within := drainNotice
 	if s.mustPay {
-		after, within = after.withMargin(), drainNotice+expectedSleep/2
+		after, within = after.withOffGuests().withMargin(), drainNotice+expectedSleep/2
 	}
 	cases := after.listDrains(within)
 	if s.keepsFailover {

@@ -220,3 +220,15 @@ func (s *Store) Err() error {
 
 // Run waits until ctx ends.
 func (s *Store) Run(ctx context.Context) { <-ctx.Done() }
+
+// Record returns one record, and whether there is one.
+func (s *Store) Record(kind, id string) (history.Record, bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	i := slices.IndexFunc(s.records, func(r history.Record) bool { return r.Kind == kind && r.ID == id })
+	if i < 0 {
+		return history.Record{}, false, nil
+	}
+	return s.records[i], true, nil
+}

@@ -84,6 +84,7 @@ func afterArrival(vm planner.VM, slowdown float64) planner.VM {
 	vm.CPU = scaleForecast(vm.CPU, slowdown)
 	vm.Far.CPU = scaleForecast(vm.Far.CPU, slowdown)
 	vm.NowCPU *= planner.Cores(slowdown)
+	vm.OlderLoad = vm.OlderLoad.Scale(slowdown)
 	seen := &vm.Observed.CPU
 	seen.Now.Demand *= slowdown
 	seen.BurstVariance *= float32(slowdown * slowdown)

@@ -224,7 +224,7 @@ func decodeHead(now time.Time, body []byte) (*Snapshot, error) {
 	for i := range h.Held {
 		h.Held[i].Profile = h.Held[i].Profile.ReceivedAt(now)
 	}
-	if s.Policy.Validate() != nil || len(h.Incoming)+len(h.Held) > maxVMs || h.Draining && s.Frozen == "" {
+	if s.Policy.Validate() != nil || !h.OffGuests.IsValid() || len(h.Incoming)+len(h.Held) > maxVMs || h.Draining && s.Frozen == "" {
 		return nil, errInvalid
 	}
 	return s, nil

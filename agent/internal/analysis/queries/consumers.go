@@ -40,7 +40,7 @@ func (s *Service) answerAccounts(ctx context.Context, r request) (list accountLi
 		isLongLived := e.IsRunning || e.LastSeen.Sub(e.FirstSeen) >= time.Hour
 		return r.ForSizing && isLongLived && e.MayHaveData(to.Add(-warmPeriod), to)
 	}
-	entries := slices.DeleteFunc(s.listEntries(), func(e usage.Entry) bool { return !e.MayHaveData(from, to) && !hasPeaks(&e) })
+	entries := slices.DeleteFunc(s.ListEntries(), func(e usage.Entry) bool { return !e.MayHaveData(from, to) && !hasPeaks(&e) })
 	usage.SortByWeight(entries, func(e *usage.Entry) float64 { // reading what each has used would take too long
 		if hasPeaks(e) {
 			return max(e.MeanVCPUs(from, to), e.MeanVCPUs(to.Add(-warmPeriod), to))

@@ -97,7 +97,7 @@ func (s *Service) answerDiagnosis(ctx context.Context, r request) (out hostDiagn
 		return out, err
 	}
 	c.Victim = diagnosis.Guest{Entry: usage.Entry{ID: r.VM}, Table: victim}
-	for _, e := range s.listEntries() {
+	for _, e := range s.ListEntries() {
 		if e.ID == r.VM {
 			c.Victim.Entry = e
 		}
@@ -115,7 +115,7 @@ func (s *Service) readCase(ctx context.Context, g usage.Grid) (c *diagnosis.Case
 	end := g.From.Truncate(usage.CoarseStep)
 	baselines = &baselineCache{reader: s.reader, grid: usage.NewGrid(end.Add(-baselineTime), end, usage.CoarseStep), tables: map[string]usage.Table{}}
 	c = &diagnosis.Case{HostName: s.opts.Name, Grid: g, Resources: s.opts.View().Resources, ReadBaseline: baselines.readTable}
-	for _, e := range s.listEntries() {
+	for _, e := range s.ListEntries() {
 		if !e.MayHaveData(g.From, g.End()) {
 			continue
 		}

@@ -29,7 +29,7 @@ func (s *Service) answerFind(_ context.Context, r request) (matches, error) {
 	if len(r.VM) > maxName {
 		return matches{}, nil
 	}
-	all := s.listEntries()
+	all := s.ListEntries()
 	if found := matchEntries(all, r.VM, r.Grid); len(found) > 0 {
 		return matches{Entries: found[:min(len(found), maxMatches)]}, nil
 	}

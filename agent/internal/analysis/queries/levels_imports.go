@@ -73,7 +73,7 @@ func (c *importCache) readVM(store usage.Store, id string, before levels.Hour) (
 func (s *Service) readImportedLevels(ctx context.Context, before levels.Hour) (levels.Series, error) {
 	sum := levels.NewSeries(before-levels.MaxHours, before, 0)
 	first := before
-	for _, e := range s.listEntries() {
+	for _, e := range s.ListEntries() {
 		if e.FirstSeen.After(before.Time()) {
 			continue
 		}

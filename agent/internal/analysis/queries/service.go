@@ -132,8 +132,8 @@ func (s *Service) updateCatalog() {
 	}
 }
 
-// listEntries returns the catalog, including the VMs that have just started.
-func (s *Service) listEntries() []usage.Entry {
+// ListEntries returns the catalog, including the VMs that have just started.
+func (s *Service) ListEntries() []usage.Entry {
 	s.updateCatalog()
 	return s.catalog.ListEntries()
 }
@@ -143,7 +143,7 @@ func (s *Service) warmCaches(ctx context.Context) {
 	now := time.Now()
 	from := now.Add(-warmPeriod)
 	_, _ = s.opts.Decisions.ListProposals(ctx, from)
-	for _, e := range s.listEntries() {
+	for _, e := range s.ListEntries() {
 		if e.IsRunning && driver.Sleep(ctx, warmPause) {
 			_, _ = s.ledger.ReadAccount(e, from, now)
 		}

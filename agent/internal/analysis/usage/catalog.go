@@ -55,6 +55,7 @@ type Entry struct {
 	// SharedStorages and HasLocalDisks say where its disks were last.
 	SharedStorages []string `json:"shared_storages,omitempty"`
 	HasLocalDisks  bool     `json:"has_local_disks,omitempty"`
+	HasHugePages   bool     `json:"has_huge_pages,omitempty"`
 	// ReportsCacheAsUsed is as in platform.Domain.
 	ReportsCacheAsUsed bool `json:"reports_cache_as_used,omitempty"`
 
@@ -206,6 +207,7 @@ func (e *Entry) noteVM(now time.Time, vm *vms.VM) (hasChanged bool) {
 	}
 	e.ID, e.Name, e.Reference = dom.ID, dom.Name, dom.Reference
 	e.IsContainer = dom.IsContainer()
+	e.HasHugePages = dom.HugePageKiB > 0
 	e.ReportsCacheAsUsed = dom.ReportsCacheAsUsed
 	e.LastSeen, e.IsRunning = now, true
 	return hasChanged

@@ -102,7 +102,7 @@ func (s *Checker) computeRunway(ctx context.Context, q *capacityQuery, losses []
 	in.Now = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, runwayTime)
 	defer cancel()
-	in.Cluster = q.askUntil(ctx).AtMeasuredUse()
+	in.Cluster = q.askUntil(ctx).WithOffGuests().AtMeasuredUse()
 	in.IsLate = func() bool { return ctx.Err() != nil }
 	return runway.Compute(in)
 }

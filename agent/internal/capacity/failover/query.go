@@ -10,6 +10,7 @@ import (
 	"headroom/agent/internal/capacity/runway"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/support/levels"
+	"headroom/internal/longterm"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -94,6 +95,7 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherL
 	out.Runway = s.computeRunway(ctx, q, out.Hosts, in)
 	if scope == withSpareHosts && len(out.Silent)+len(out.Unplaced) == 0 {
 		out.Peaks = q.listPeaks()
+		out.Comeback = q.describeComeback()
 		out.Surplus = q.findSurplus(ctx, losses, s.opts.Hosts.ListSleepingNames())
 	}
 	out.Notes = slices.Concat(q.comparer.ListNotes(), s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1"), out.Notes)
@@ -167,4 +169,13 @@ func (q *capacityQuery) listPeaks() []api.StoredPeak {
 	}
 	left.Cores -= q.addedCores
 	return q.history.ListPeaks(left)
+}
+
+// describeComeback returns nil for a single host, as listPeaks does.
+func (q *capacityQuery) describeComeback() *api.Comeback {
+	left := q.cluster.AtMeasuredUse().SumAfterFailure()
+	if left.Cores == 0 {
+		return nil
+	}
+	return survey.DescribeComeback(q.cluster.FindComeback(0, longterm.Week), left)
 }

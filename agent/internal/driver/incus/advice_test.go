@@ -140,8 +140,8 @@ func TestOtherGuestsAreNamed(t *testing.T) {
 	readFirst(t, m)
 	// The other host may lack a folder or a device of the container, and Incus moves it all the same.
 	const want = "[{dns container  with a restart, run incus stop dns; incus move dns --target HOST; " +
-		"incus start dns || { incus move dns --target hv1; incus start dns; } false} " +
-		"{shop_old shut off  incus move old --target HOST --project shop false}]"
+		"incus start dns || { incus move dns --target hv1; incus start dns; }  false false} " +
+		"{shop_old shut off  incus move old --target HOST --project shop shop/old false false}]"
 	if info, err := m.HostInfo(t.Context()); err != nil || fmt.Sprint(info.OtherGuests) != want {
 		t.Errorf("%v, %v", info.OtherGuests, err)
 	}

@@ -165,7 +165,7 @@ func (m *Manager) listOtherGuests(c *cluster, found []platform.OtherGuest) (out 
 		switch {
 		case in.Location != c.nodeName() && c.server.Environment.IsClustered:
 		case in.domainState() == platform.ShutOff:
-			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestShutOff, Advice: migration})
+			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestShutOff, Advice: migration, Reference: in.domainReference()})
 		case in.Type == "container":
 			running[in.fullName()] = true
 			back := in.formatCommand("move", "--target "+c.nodeName()) // the other host may lack a folder or a device that it needs to start

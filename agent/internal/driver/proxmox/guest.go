@@ -177,7 +177,7 @@ func newShutOff(tool string, vmid, name word, isTemplate bool) platform.OtherGue
 	if isTemplate {
 		advice = "to clone this template meanwhile, run " + advice
 	}
-	return platform.OtherGuest{Name: string(cmp.Or(name, vmid)), Kind: platform.GuestShutOff, Advice: advice}
+	return platform.OtherGuest{Name: string(cmp.Or(name, vmid)), Kind: platform.GuestShutOff, Advice: advice, Reference: string(vmid), IsTemplate: isTemplate}
 }
 
 // nameGuests returns the names by vmid. Proxmox VE lets guests share a name, and then the vmid is added.

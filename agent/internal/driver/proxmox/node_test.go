@@ -159,9 +159,9 @@ func TestOtherGuestsAreNamed(t *testing.T) {
 	writeFile(t, m, "proc/net/unix",
 		line+"/var/run/qemu-server/100.qmp\n"+line+"/var/run/qemu-server/103.qmp\n"+line+"@/var/lib/lxc/200/command\n", 0o600)
 	readFirst(t, m)
-	const want = "[{103 unseen  the token may not see it: give it VM.Audit on /vms true} " +
-		"{dns container  with a restart, run pct migrate 200 HOST --restart false} {off shut off  qm migrate 101 HOST false} " +
-		"{102 shut off  to clone this template meanwhile, run qm migrate 102 HOST false} {201 shut off  pct migrate 201 HOST false}]"
+	const want = "[{103 unseen  the token may not see it: give it VM.Audit on /vms  false true} " +
+		"{dns container  with a restart, run pct migrate 200 HOST --restart  false false} {off shut off  qm migrate 101 HOST 101 false false} " +
+		"{102 shut off  to clone this template meanwhile, run qm migrate 102 HOST 102 true false} {201 shut off  pct migrate 201 HOST 201 false false}]"
 	if info, err := m.HostInfo(t.Context()); err != nil || fmt.Sprint(info.OtherGuests) != want {
 		t.Errorf("%v, %v", info.OtherGuests, err)
 	}

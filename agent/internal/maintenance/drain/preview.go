@@ -68,7 +68,7 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		drainRequest.Force = true
 		out.MoreWithForce = max(0, staying-s.packReports(ctx, plan.Reports, drainRequest, plan.offline, request).CountStaying())
 	}
-	out.Peaks = s.listPeaks(ctx, plan)
+	s.addPeaks(ctx, &out, plan, request)
 	return out, nil
 }
 
@@ -91,10 +91,10 @@ func (s *Drainer) offerOvercommit(ctx context.Context, plan *madePlan, r room.Dr
 	return &api.OvercommitOffer{More: more, Destinations: described.Destinations}
 }
 
-// listPeaks compares the stored peaks with the hosts that take VMs during the drain.
-func (s *Drainer) listPeaks(ctx context.Context, plan *madePlan) []api.StoredPeak {
+// addPeaks compares the stored peaks and the guests that are off with the hosts that take VMs during the drain.
+func (s *Drainer) addPeaks(ctx context.Context, out *api.DrainPlan, plan *madePlan, r room.DrainRequest) {
 	if s.opts.ListPeaks == nil || len(plan.Received) < 2 {
-		return nil
+		return
 	}
 	away := []planner.HostID{s.opts.ID}
 	for _, report := range plan.Received {
@@ -102,7 +102,11 @@ func (s *Drainer) listPeaks(ctx context.Context, plan *madePlan) []api.StoredPea
 			away = append(away, report.ID)
 		}
 	}
-	return s.opts.ListPeaks(ctx, s.opts.Surveyor.NewCluster(&plan.Reports).SumWithout(away...))
+
+	cluster := s.opts.Surveyor.NewCluster(&plan.Reports)
+	left := cluster.SumWithout(away...)
+	out.Peaks = s.opts.ListPeaks(ctx, left)
+	out.Comeback = survey.DescribeComeback(cluster.FindComeback(r.BeginsIn, r.Lasts), left)
 }
 
 // warnOfLaterDrains says if a drain without an end takes the room of one that is planned for later.

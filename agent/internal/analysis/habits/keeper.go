@@ -1,0 +1,206 @@
+// Package habits learns from the history in which hours this host's guests usually run, and what they needed in earlier
+// months. It finds the guests that are off and keep their place. Begin at Keeper.
+package habits
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/support/work"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/platform"
+	"headroom/internal/longterm"
+	"headroom/planner"
+)
+
+const (
+	firstRound    = 2 * time.Second
+	roundInterval = 30 * time.Second
+	// learnedFor is for how long a habit serves. The planner has the last week of a running guest anyway.
+	learnedFor = 24 * time.Hour
+	// guestPause lies between the reads of two guests' histories.
+	guestPause = 20 * time.Millisecond
+	// departureSlack is for how long the catalog may still see a guest that has migrated away.
+	departureSlack = time.Minute
+)
+
+// Options is what a Keeper is made from.
+type Options struct {
+	Store    Store
+	Logger   *slog.Logger
+	Location *time.Location
+	View     func() *view.View
+	// ListEntries returns the catalog, the most recently seen first.
+	ListEntries func() []usage.Entry
+}
+
+// Keeper is safe for concurrent use. Only Run, ReceiveLoad and NoteDeparture use the store.
+type Keeper struct {
+	opts Options
+	// listed has the keys of the guests at the last complete round, and whether each ran. Only Run uses it.
+	listed   map[key]bool
+	listedAt time.Time
+
+	mu      sync.Mutex
+	guests  map[key]*guest
+	changed map[string]bool // IDs of guests that must be learned again
+
+	notes  usage.TotalsStore // nil: the store has no records
+	noting sync.Mutex        // held while a note is changed
+}
+
+// key names a guest both while it runs and while it is off: by its number under a manager, or else by its name.
+type key string
+
+func newKey(reference, name string) key { return key(cmp.Or(reference, name)) }
+
+// guest is what was learned. It never changes.
+type guest struct {
+	entry     usage.Entry
+	learnedAt time.Time
+	habit     longterm.Habit
+	load      *longterm.Load
+	memoryMiB float64
+	// hasLeft is true if it migrated away when it last ran. What is defined here is then a standby.
+	hasLeft bool
+}
+
+// New returns a Keeper. It knows nothing before Run.
+func New(o Options) *Keeper {
+	notes, _ := o.Store.(usage.TotalsStore) // the released interface of stores lacks it
+	return &Keeper{opts: o, notes: notes, guests: map[key]*guest{}, changed: map[string]bool{}}
+}
+
+// Run learns until ctx ends.
+func (k *Keeper) Run(ctx context.Context) error {
+	work.Repeat(ctx, firstRound, roundInterval, k.learnGuests)
+	return nil
+}
+
+// Relearn must be called when older data was added to the history of a guest.
+func (k *Keeper) Relearn(id string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.changed[id] = true
+}
+
+func (k *Keeper) takeChanged() map[string]bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	changed := k.changed
+	k.changed = map[string]bool{}
+	return changed
+}
+
+// listGuests returns whether each guest of a view runs. Templates are left out.
+func listGuests(v *view.View) map[key]bool {
+	isRunning := map[key]bool{}
+	for _, g := range v.OtherGuests {
+		if g.Kind == platform.GuestShutOff && !g.IsTemplate {
+			isRunning[newKey(g.Reference, g.Name)] = false
+		}
+	}
+	for i := range v.VMs {
+		if dom := &v.VMs[i].Domain; dom.State == platform.Running {
+			isRunning[newKey(dom.Reference, dom.Name)] = true
+		}
+	}
+	return isRunning
+}
+
+// learnGuests reads the history of the guests that have come, stopped or changed, and once a day that of all.
+func (k *Keeper) learnGuests(ctx context.Context) {
+	v := k.opts.View()
+	if !v.HasVMs {
+		return
+	}
+
+	listed, changed := listGuests(v), k.takeChanged()
+	if len(changed) == 0 && maps.Equal(listed, k.listed) && time.Since(k.listedAt) < time.Hour {
+		return
+	}
+	k.listed, k.listedAt = listed, time.Now()
+
+	isSeen := map[key]bool{}
+	for _, e := range k.opts.ListEntries() {
+		name := newKey(e.Reference, e.Name)
+		_, isHere := listed[name]
+		if !isHere || isSeen[name] || !e.IsRunning && time.Since(e.LastSeen) > longterm.LapsesAfter {
+			continue
+		}
+
+		isSeen[name] = true
+		if !changed[e.ID] && k.isCurrent(name, &e) {
+			continue
+		}
+		if !driver.Sleep(ctx, guestPause) {
+			return
+		}
+		k.setGuest(name, k.learnGuest(e, time.Now().In(k.opts.Location)))
+	}
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	isPaused := func(g *guest) bool { return view.FindVM(&v.Host, planner.VMID(g.entry.ID)) != nil }
+	maps.DeleteFunc(k.guests, func(name key, g *guest) bool { return !isSeen[name] && !isPaused(g) })
+}
+
+func (k *Keeper) isCurrent(name key, e *usage.Entry) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	g := k.guests[name]
+	return g != nil && g.entry.ID == e.ID && g.entry.IsRunning == e.IsRunning && time.Since(g.learnedAt) < learnedFor
+}
+
+func (k *Keeper) setGuest(name key, g *guest) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.guests[name] = g
+}
+
+// AddToHost gives a host's VMs their habits, and sets its guests that are off.
+func (k *Keeper) AddToHost(h *planner.Host, others []platform.OtherGuest) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	byID := make(map[planner.VMID]*guest, len(k.guests))
+	for _, g := range k.guests {
+		byID[planner.VMID(g.entry.ID)] = g
+	}
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		if g := byID[vm.ID]; g != nil {
+			vm.UsualHours, vm.OlderLoad = g.habit.IfRunning, g.load
+			delete(byID, vm.ID)
+		}
+	}
+
+	var off []longterm.OffGuest
+	for _, other := range others {
+		g := k.guests[newKey(other.Reference, other.Name)]
+		isOff := other.Kind == platform.GuestShutOff && g != nil && byID[planner.VMID(g.entry.ID)] != nil
+		if isOff && !other.IsTemplate && !g.hasLeft && g.habit.IfOff != nil {
+			off = append(off, longterm.OffGuest{ID: g.entry.ID, Name: other.Name, VCPUs: g.entry.LatestSize().VCPUs,
+				MemoryMiB: g.memoryMiB, Hours: *g.habit.IfOff, Load: g.load})
+		}
+	}
+	h.OffGuests = longterm.NewOffGuests(off, time.Now())
+}
+
+// FindLoad returns the older load of a guest that is or just was on this host; nil: it is not known.
+func (k *Keeper) FindLoad(id string) *longterm.Load {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	guests := slices.Collect(maps.Values(k.guests))
+	if i := slices.IndexFunc(guests, func(g *guest) bool { return g.entry.ID == id }); i >= 0 {
+		return guests[i].load
+	}
+	return nil
+}

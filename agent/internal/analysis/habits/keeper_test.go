@@ -1,0 +1,65 @@
+package habits
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"headroom/agent/history"
+	"headroom/agent/history/historytest"
+	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// Each guest has run for five days without a break before it was shut off.
+func TestWhichGuestsKeepAPlace(t *testing.T) {
+	shutOff := platform.OtherGuest{Name: "rds", Reference: "100", Kind: platform.GuestShutOff}
+	template, renamed, namesake := shutOff, shutOff, shutOff
+	template.IsTemplate = true
+	renamed.Name = "terminal"
+	namesake.Reference = "101"
+
+	for name, c := range map[string]struct {
+		defined  []platform.OtherGuest
+		offDays  int
+		hasPlace bool
+	}{
+		"shut off":             {defined: []platform.OtherGuest{shutOff}, hasPlace: true},
+		"off for a week":       {defined: []platform.OtherGuest{shutOff}, offDays: 7, hasPlace: true},
+		"off for nine days":    {defined: []platform.OtherGuest{shutOff}, offDays: 9},
+		"renamed":              {defined: []platform.OtherGuest{renamed}, hasPlace: true},
+		"made a template":      {defined: []platform.OtherGuest{template}},
+		"deleted":              {},
+		"replaced by its name": {defined: []platform.OtherGuest{namesake}},
+	} {
+		stoppedAt := time.Now().AddDate(0, 0, -c.offDays)
+		entry := usage.Entry{ID: "uuid", Name: "rds", Reference: "100", LastSeen: stoppedAt, Sizes: []usage.Size{{VCPUs: 2, MemoryMiB: 4096}}}
+		keeper := New(Options{
+			Store: storeFiveDays(t, entry), Logger: slog.New(slog.DiscardHandler), Location: time.UTC,
+			View:        func() *view.View { return &view.View{HasVMs: true, OtherGuests: c.defined} },
+			ListEntries: func() []usage.Entry { return []usage.Entry{entry} },
+		})
+		keeper.learnGuests(t.Context())
+
+		var host planner.Host
+		keeper.AddToHost(&host, c.defined)
+		if hasPlace := len(host.OffGuests) == 1 && host.OffGuests[0].MemoryMiB == 4096; hasPlace != c.hasPlace {
+			t.Errorf("%s: %d places", name, len(host.OffGuests))
+		}
+	}
+}
+
+func storeFiveDays(t *testing.T, e usage.Entry) Store {
+	var points []history.Point
+	for at := e.LastSeen.AddDate(0, 0, -5); at.Before(e.LastSeen); at = at.Add(5 * time.Minute) {
+		points = append(points, history.Point{At: at, Mean: 1, P95: 1, Max: 1, N: 60})
+	}
+
+	store := &historytest.Store{}
+	if err := store.Import(history.Key{VM: e.ID, Signal: history.CPUDemand}, points); err != nil {
+		t.Fatal(err)
+	}
+	return store
+}

@@ -1,0 +1,166 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/internal/longterm"
+	"headroom/internal/measure"
+)
+
+// An optional migration must also be harmless beside the guests that are off, and at the peaks of earlier months. The
+// destination works out both, and the source decides. So neither refuses a drain, relief or an operator.
+
+// Foretold is what a host's long-term history has against a guest.
+type Foretold struct {
+	// KeptMemory must stay free beside the guest, for those that are off. KeptFor says so in words.
+	KeptMemory MiB    `json:"kept_mib,omitempty"`
+	KeptFor    string `json:"kept_for,omitempty"`
+	// Overload is what the guest would have added to the host's lack of cores.
+	Overload longterm.Overload `json:"overload,omitzero"`
+}
+
+// sumGrowth returns nil if no guest that is off has a place.
+func (h *Host) sumGrowth() *longterm.Growth {
+	if len(h.OffGuests) == 0 {
+		return nil
+	}
+
+	growth := &longterm.Growth{}
+	growth.AddOff(h.OffGuests)
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
+			growth.AddRunning(vm.UsualHours, float64(ordinaryMemory(vm.Memory, vm.HugePageKiB)))
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		growth.AddRunning(n.UsualHours, float64(ordinaryMemory(n.Memory, n.HugePageKiB)))
+	}
+	return growth
+}
+
+// findKept returns what a growth needs in the coming week. growth may be nil.
+func findKept(growth *longterm.Growth, now time.Time) longterm.Kept {
+	if growth == nil {
+		return longterm.Kept{}
+	}
+	return growth.FindKept(now, longterm.Week)
+}
+
+// DescribeKeptMemory says what the host keeps for its guests that are off, as a clause without a subject; empty: nothing.
+func (h *Host) DescribeKeptMemory(now time.Time) string {
+	kept := findKept(h.sumGrowth(), now)
+	if kept.MemoryMiB == 0 {
+		return ""
+	}
+	return kept.Describe(h.OffGuests)
+}
+
+// addOffGuests makes a host as full for load balancing as it is when its guests are back. It adds no allocation, so it
+// causes no excess.
+func (h *Host) addOffGuests(use *HostUse, now time.Time) {
+	use.Needed += MiB(findKept(h.sumGrowth(), now).MemoryMiB)
+	for _, g := range h.OffGuests {
+		if g.Load != nil {
+			use.CPUShare += shareOf(Cores(g.Load.Usual), h.usableCapacity().CPU+h.YieldingCores)
+		}
+	}
+}
+
+// findFreedMemory returns by how much a candidate lowers HostUse.Needed. A guest of the night frees nothing of the day's peak.
+func (s *source) findFreedMemory(c *candidate) MiB {
+	hasBreaks := slices.ContainsFunc(c.vms, func(vm *VM) bool { return vm.UsualHours != nil })
+	if s.growth == nil || !hasBreaks {
+		return c.needed
+	}
+
+	without := *s.growth
+	for _, vm := range c.vms {
+		without.AddRunning(vm.UsualHours, -float64(ordinaryMemory(vm.Memory, vm.HugePageKiB)))
+	}
+	return max(0, c.needed+s.kept-MiB(findKept(&without, s.now).MemoryMiB))
+}
+
+func (vm *VM) findOlderLoad() *longterm.Load {
+	if vm.OlderLoad != nil {
+		return vm.OlderLoad
+	}
+	return longterm.NewSteadyLoad(finiteOrZero(float64(vm.usualUse().CPU)))
+}
+
+// listOlderLoads returns those of all guests that stay or come, but for some VMs.
+func (h *Host) listOlderLoads(without []*VM) (loads []*longterm.Load) {
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) && !slices.Contains(without, vm) {
+			loads = append(loads, vm.findOlderLoad())
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		if n.OlderLoad != nil {
+			loads = append(loads, n.OlderLoad)
+		}
+	}
+	for _, g := range h.OffGuests {
+		if g.Load != nil {
+			loads = append(loads, g.Load)
+		}
+	}
+	return loads
+}
+
+// sumOlderLoads returns that of a candidate's VMs together.
+func (s *source) sumOlderLoads(c *candidate) *longterm.Load {
+	var loads []*longterm.Load
+	for _, vm := range c.vms {
+		loads = append(loads, vm.findOlderLoad())
+	}
+	return longterm.SumLoads(loads, s.now)
+}
+
+// foretellArrival answers the probe of a migration that may be optional.
+func (h *Host) foretellArrival(need *Need, now time.Time) (f Foretold) {
+	if need.OlderLoad == nil {
+		return f
+	}
+
+	f.Overload = longterm.FindOverload(need.OlderLoad, h.listOlderLoads(nil), float64(h.usableCapacity().CPU+h.YieldingCores), now)
+	if growth := h.sumGrowth(); growth != nil {
+		growth.AddRunning(need.UsualHours, float64(ordinaryMemory(need.Memory, need.HugePageKiB)))
+		kept := findKept(growth, now)
+		f.KeptMemory, f.KeptFor = MiB(kept.MemoryMiB), kept.Describe(h.OffGuests)
+	}
+	return f
+}
+
+// whyForetold says which shortage an optional migration would cause, by the destination's history; empty: none.
+func (s *source) whyForetold(c *candidate, dst *destination) string {
+	f := &dst.Foretold
+	if f.KeptMemory > 0 && c.use.Memory > 0 && s.takesKeptMemory(c, dst) {
+		return fmt.Sprintf("%.300s", f.KeptFor)
+	}
+	if !(f.Overload.CoreSeconds > 0) {
+		return ""
+	}
+
+	// An event that overloaded all hosts must not end load balancing for months.
+	cores := float64(s.h.usableCapacity().CPU + s.h.YieldingCores)
+	here := longterm.FindOverload(s.sumOlderLoads(c), s.h.listOlderLoads(c.vms), cores, s.now)
+	if f.Overload.CoreSeconds <= here.CoreSeconds {
+		return ""
+	}
+	return fmt.Sprintf("with this VM, it would have needed %s of its cores at the peak of %s",
+		measure.Percent(finiteOrZero(f.Overload.Share)), f.Overload.At.UTC().Format("2006-01-02 15:04 MST"))
+}
+
+// takesKeptMemory reports whether a candidate would not fit a destination whose guests are back.
+func (s *source) takesKeptMemory(c *candidate, dst *destination) bool {
+	kept := dst.Foretold.KeptMemory
+	if c.use.Memory+kept > dst.MemoryFree || !dst.Use.isValid() {
+		return true
+	}
+
+	later := *dst.Use
+	later.Allocated += kept
+	return s.raisesExcess(c, &later)
+}
