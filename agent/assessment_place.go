@@ -9,7 +9,7 @@ import (
 
 // placeVMs asks the placer of installed agents, and adds what the assessment could not see.
 func (s *assessment) placeVMs(ctx context.Context, request api.PlaceRequest) (api.Placements, error) {
-	out, err := s.agents[0].placer.Place(ctx, request)
+	out, err := s.agents[0].placer.FindPlacements(ctx, request)
 	if err != nil {
 		return out, err
 	}

@@ -55,7 +55,8 @@ func (a *Agent) openServices() (err error) {
 		return err
 	}
 	a.placer = placement.New(placement.Options{
-		Cluster: a.cluster, Hosts: a.hosts, Surveyor: a.surveyor, Reservations: a.reservations, Failover: a.failover, Logger: a.log,
+		ID: a.opts.ID, Cluster: a.cluster, Hosts: a.hosts, Surveyor: a.surveyor, Reservations: a.reservations, Failover: a.failover, Logger: a.log,
+		RememberRepair: func(steps []api.PlanMove) { a.advisor.RememberRepair(steps) },
 		ReadDefinition: a.readDefinition,
 		WakeHost:       func(ctx context.Context, id planner.HostID) error { return a.power.WakeForPlace(ctx, id) },
 	})

@@ -139,7 +139,7 @@ type Decision struct {
 	Inputs Inputs    `json:"inputs"`
 	// Cause is why VM should migrate. Earlier releases did not store it, so read it with MigrationCause.
 	Cause Cause `json:"cause,omitempty"`
-	// Repair is set if the migration frees capacity for N+1 or for a drain.
+	// Repair is set if the migration frees capacity for N+1, a drain or a new VM.
 	Repair Repair `json:"repair,omitempty"`
 	// Foreseen says that the gain is for the next day, and not for the next minutes.
 	Foreseen bool `json:"foreseen,omitempty"`

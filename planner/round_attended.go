@@ -32,12 +32,16 @@ type Repair string
 const (
 	RepairFailover Repair = "failover"
 	RepairDrain    Repair = "drain"
+	RepairPlace    Repair = "place" // for a new VM or a reservation
 )
 
 // Describe says what the migration achieves, as a clause.
 func (r Repair) Describe() string {
-	if r == RepairDrain {
+	switch r {
+	case RepairDrain:
 		return "that frees the capacity that a drain needs"
+	case RepairPlace:
+		return "that frees the memory that a new VM or a reservation needs"
 	}
 	return "that frees the capacity that N+1 needs"
 }

@@ -44,8 +44,8 @@ type PlanMove struct {
 	// ForVM is the ID of the VM for which this frees capacity, and ForHost that of its host. Its step must follow.
 	ForVM   string `json:"for_vm,omitempty"`
 	ForHost string `json:"for_host,omitempty"`
-	// Repair is set if the step frees capacity for N+1 or for a drain. It only runs when approved.
-	Repair string `json:"repair,omitempty" schema:"enum: [failover, drain]"`
+	// Repair is set if the step frees capacity for N+1, a drain, or a new VM or reservation. It only runs when approved.
+	Repair string `json:"repair,omitempty" schema:"enum: [failover, drain, place]"`
 	// CopiesDisks is true if approving the step is the consent to copy local disks. Without it, such a step is dropped.
 	CopiesDisks bool `json:"copies_disks,omitempty"`
 }

@@ -28,7 +28,7 @@ func (p *packing) checkHost(u *unit, h *host) (lacks string) {
 	switch {
 	case h.Closed != "":
 		return lacksHosts
-	case !h.hasMemoryFor(u.needs...):
+	case !h.hasMemoryFor(u.needs...), u.respectsPlaces() && h.whyKept(u.needs, p.now) != "":
 		return risk.Memory.String()
 	case p.whyForbidden(u, h) != "":
 		return lacksRules
@@ -48,6 +48,9 @@ func (p *packing) explainHost(u *unit, h *host) string {
 	}
 	if !h.hasMemoryFor(u.needs...) {
 		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB, Overcommit: u.needs[0].Overcommit})
+	}
+	if why := h.whyKept(u.needs, p.now); why != "" && u.respectsPlaces() {
+		return why
 	}
 	if why := p.whyNoSpace(h, u.needs...); why != "" {
 		return why
@@ -102,9 +105,6 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 	}
 	if u.isOptional {
 		return cmp.Or(u.describeBackupLoss(h), u.whyHarmful(h), h.whyKept(u.needs, p.now))
-	}
-	if u.from == nil && h.hasMemoryFor(u.needs...) { // a new VM
-		return h.whyKept(u.needs, p.now)
 	}
 	if u.keepsBackup {
 		return u.describeBackupLoss(h)

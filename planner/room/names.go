@@ -54,6 +54,8 @@ type tie struct {
 	why   string
 }
 
+func (t tie) excludes(h *host) bool { return len(t.hosts) > 0 && !slices.Contains(t.hosts, h.Sheet) }
+
 // findTie returns the hosts that have the name of a new VM, or a shut-off VM that it must stay with.
 func (c *Cluster) findTie(u *unit) tie {
 	name := u.needs[0].Name

@@ -57,6 +57,9 @@ func addRunning(growth *longterm.Growth, needs []*planner.Need) {
 	}
 }
 
+// respectsPlaces reports whether kept memory is not free for a unit. An optional migration has its own check.
+func (u *unit) respectsPlaces() bool { return u.from == nil && !u.isReservation }
+
 // whyKept says why some guests do not fit beside those that are off; empty: they do. A guest may take its own place.
 func (h *host) whyKept(needs []*planner.Need, now time.Time) string {
 	takesMemory := slices.ContainsFunc(needs, func(n *planner.Need) bool { return n.HugePageKiB == 0 && n.Memory > 0 })

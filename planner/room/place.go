@@ -102,9 +102,8 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 			out[i] = found
 			continue
 		}
-		u := &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, demand: mean}
-		u.companion = p.findCompanion(u)
-		options, refused := p.weighHosts(u, p.findTie(u), demands)
+		u := p.newUnitToStart(n, mean)
+		options, refused := p.weighHosts(u, demands)
 		out[i] = Placement{Refused: refused, Examples: min(len(demands), len(examples.vms))}
 		for k := range lists.First(options, maxChoices) {
 			out[i].Choices = append(out[i].Choices, describeChoice(&options[k], n, &mean))
@@ -114,6 +113,14 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 		}
 	}
 	return out
+}
+
+// newUnitToStart returns the unit of a new VM.
+func (p *packing) newUnitToStart(n *planner.Need, demand risk.Demand) *unit {
+	u := &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, demand: demand}
+	u.companion = p.findCompanion(u)
+	u.tie = p.findTie(u)
+	return u
 }
 
 // findCompanion returns a VM on one of the hosts that a unit must stay with; nil: there is none.
@@ -129,11 +136,11 @@ func (p *packing) findCompanion(u *unit) *planner.Need {
 
 // weighHosts returns the hosts that can take a new VM, the best first, and why the others cannot. The VM may behave
 // like any of several demands.
-func (p *packing) weighHosts(u *unit, tie tie, demands []*risk.Demand) (options []option, refused []Refusal) {
+func (p *packing) weighHosts(u *unit, demands []*risk.Demand) (options []option, refused []Refusal) {
 	for _, h := range slices.Concat(p.hosts, p.closed) {
 		switch {
-		case len(tie.hosts) > 0 && !slices.Contains(tie.hosts, h.Sheet):
-			refused = append(refused, Refusal{h.Name, tie.why})
+		case u.tie.excludes(h):
+			refused = append(refused, Refusal{h.Name, u.tie.why})
 		case p.checkHost(u, h) != "":
 			refused = append(refused, Refusal{h.Name, p.explainHost(u, h)})
 		default:

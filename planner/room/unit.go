@@ -30,6 +30,9 @@ type unit struct {
 	isOptional bool
 	// keepsBackup keeps it from the hosts on which its backups would end.
 	keepsBackup bool
+	// tie restricts the hosts of a new VM. isReservation is true if it stands for a reservation, which may take a kept place.
+	tie           tie
+	isReservation bool
 	// companion is a VM on another host that it must stay with; nil: there is none.
 	companion *planner.Need
 	// planned is where an earlier plan has sent it. It goes there if it can, and else to its home.

@@ -39,8 +39,8 @@ type knownPlan struct {
 	Why string `json:"why,omitempty"`
 
 	steps []api.PlanStep // nil unless this host has computed it
-	// isForDrain is true for the repair of a drain, which is only found by its ID.
-	isForDrain bool
+	// isOffered is true for the repair of a drain or a placement, which is only found by its ID.
+	isOffered  bool
 	id         string
 	computedAt time.Time
 }
@@ -57,7 +57,7 @@ func (p *knownPlan) isOutdated(layout failover.Layout, later time.Duration) bool
 }
 
 func isMalformed(m api.PlanMove) bool {
-	repairs := []planner.Repair{"", planner.RepairFailover, planner.RepairDrain}
+	repairs := []planner.Repair{"", planner.RepairFailover, planner.RepairDrain, planner.RepairPlace}
 	return len(m.VMs) == 0 || m.To.ID == "" || !slices.Contains(repairs, planner.Repair(m.Repair))
 }
 
@@ -82,7 +82,7 @@ func (k *knownPlans) findPlan(id string) knownPlan {
 	defer k.mu.Unlock()
 	for _, p := range k.plans {
 		p.Age = time.Since(p.computedAt)
-		if p.Age < planLifetime && (id == "" && !p.isForDrain || id == p.id) {
+		if p.Age < planLifetime && (id == "" && !p.isOffered || id == p.id) {
 			return p
 		}
 	}
@@ -134,9 +134,9 @@ func (a *Advisor) FindPlan(ctx context.Context, id string) ([]api.PlanMove, erro
 	return p.Migrations, nil
 }
 
-// RememberRepair lets FindPlan find the migrations that the dry run of a drain has offered.
+// RememberRepair lets FindPlan find the migrations that the dry run of a drain, place or reserve has offered.
 func (a *Advisor) RememberRepair(migrations []api.PlanMove) {
-	a.known.addPlan(knownPlan{Migrations: migrations, isForDrain: true})
+	a.known.addPlan(knownPlan{Migrations: migrations, isOffered: true})
 }
 
 // FindOwnMigration returns the step of the newest plan that migrates a VM away from this host, with that VM first.

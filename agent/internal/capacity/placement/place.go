@@ -46,6 +46,12 @@ func (s *Placer) placeVMs(ctx context.Context, p *placing, needs []planner.Need)
 // Place says where new VMs should start, and lets the hosts hold their slots if that is asked for:
 // all of them, or none.
 func (s *Placer) Place(ctx context.Context, r api.PlaceRequest) (api.Placements, error) {
+	out, err := s.FindPlacements(ctx, r)
+	return out, s.offerApproval(err)
+}
+
+// FindPlacements is Place for a cluster without agents, which can approve nothing.
+func (s *Placer) FindPlacements(ctx context.Context, r api.PlaceRequest) (api.Placements, error) {
 	vm, err := s.readRequest(&r)
 	if err != nil {
 		return api.Placements{}, err
@@ -89,7 +95,7 @@ func (s *Placer) tryPlacing(ctx context.Context, r *api.PlaceRequest, vm *planne
 	}
 	for i := range found {
 		if len(found[i].Choices) == 0 {
-			return api.Placements{}, s.addSleepingHostTo(ctx, p.explainNoCapacity(i, found[i].Refused), p, p.needs, false)
+			return api.Placements{}, s.addRemedy(ctx, p.explainNoCapacity(i, found[i].Refused), p, p.needs, false)
 		}
 		out.VMs, out.Examples = append(out.VMs, newPlacement(p.needs[i].Name, &found[i], until[i])), max(out.Examples, found[i].Examples)
 	}
@@ -180,6 +186,14 @@ func (p *placing) closeUnreachableZones(need *planner.Need) {
 			p.problems[report.ID] = "must not share a zone with some VMs, and " + mate + " of this zone does not say whether it has one"
 		}
 	}
+}
+
+// addRemedy adds to a refusal which sleeping host has the capacity for some VMs, or else which migrations would free it.
+func (s *Placer) addRemedy(ctx context.Context, refusal error, p *placing, needs []planner.Need, wakesHosts bool) error {
+	if sleeping := s.findSleepingHosts(ctx, p, needs); len(sleeping) > 0 {
+		return s.offerSleepingHosts(ctx, refusal, sleeping, wakesHosts)
+	}
+	return s.addRepair(ctx, refusal, room.Request{Needs: needs}, p.problems)
 }
 
 func (p *placing) explainNoCapacity(i int, refused []room.Refusal) error {

@@ -18,6 +18,7 @@ import (
 
 // Options is what a Placer is made from.
 type Options struct {
+	ID           planner.HostID
 	Cluster      *peers.Cluster
 	Hosts        *hosts.Inventory
 	Surveyor     *survey.Surveyor
@@ -26,6 +27,8 @@ type Options struct {
 	Logger       *slog.Logger
 	// ReadDefinition returns the VM of a domain's XML with more rules. Both may be empty.
 	ReadDefinition func(xml string, rules []api.Rule) (planner.VM, error)
+	// RememberRepair makes some migrations a plan that can be approved by its ID.
+	RememberRepair func([]api.PlanMove)
 	// WakeHost begins to wake a host for a new VM.
 	WakeHost func(context.Context, planner.HostID) error
 }

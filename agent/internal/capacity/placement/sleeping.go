@@ -14,11 +14,11 @@ import (
 	"headroom/planner/room"
 )
 
-// addSleepingHostTo adds to the refusal of a place that a sleeper has the room. An order to hold slots wakes that host.
-func (s *Placer) addSleepingHostTo(ctx context.Context, refusal error, p *placing, needs []planner.Need, isCommand bool) error {
+// findSleepingHosts returns those with which all of some VMs could be placed; nil: there are none.
+func (s *Placer) findSleepingHosts(ctx context.Context, p *placing, needs []planner.Need) []*room.Sheet {
 	booting, sleeping := s.opts.Hosts.ListSleepingCapacity()
 	if len(booting)+len(sleeping) == 0 {
-		return refusal
+		return nil
 	}
 	with := *p
 	with.Received = slices.Clone(p.Received)
@@ -32,19 +32,24 @@ func (s *Placer) addSleepingHostTo(ctx context.Context, refusal error, p *placin
 			with.Received = with.Received[:len(with.Received)-1]
 		}
 	}
-	if left > 0 || len(needed) == 0 {
-		return refusal
+	if left > 0 {
+		return nil
 	}
+	return needed
+}
+
+// offerSleepingHosts adds some hosts to a refusal. A request to hold slots also wakes them.
+func (s *Placer) offerSleepingHosts(ctx context.Context, refusal error, needed []*room.Sheet, wakesHosts bool) error {
 	var hosts []string
 	for _, report := range needed {
-		if hosts = append(hosts, report.Name); !isCommand {
+		if hosts = append(hosts, report.Name); !wakesHosts {
 			continue
 		}
 		if err := s.opts.WakeHost(ctx, report.ID); err != nil {
 			return fmt.Errorf("%w; %s has the capacity, but cannot be woken: %w", refusal, report.Name, err)
 		}
 	}
-	if isCommand {
+	if wakesHosts {
 		return fmt.Errorf("%w; there is capacity on %s, which is being woken: try again in a few minutes", refusal, names.ListFew(hosts))
 	}
 	return fmt.Errorf("%w; there is capacity on %s, which is asleep: add --reserve, or run `%s`", refusal, names.ListFew(hosts), shell.FormatWake(hosts[0]))

@@ -41,7 +41,7 @@ func (s *Placer) holdSlots(ctx context.Context, p *placing, lasts time.Duration)
 		}
 		next, need := plan[0], p.needs[len(found)]
 		if len(next.Choices) == 0 || ctx.Err() != nil {
-			return nil, nil, errors.Join(s.addSleepingHostTo(ctx, p.explainNoCapacity(len(found), next.Refused), p, p.needs[len(found):], true), ctx.Err())
+			return nil, nil, errors.Join(s.addRemedy(ctx, p.explainNoCapacity(len(found), next.Refused), p, p.needs[len(found):], true), ctx.Err())
 		}
 		ends, err := s.holdSlot(ctx, p, &next, need, lasts)
 		if err != nil {
