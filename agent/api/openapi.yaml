@@ -2149,6 +2149,10 @@ components:
           items:
             $ref: '#/components/schemas/StoredPeak'
           type: array
+        comeback:
+          allOf:
+          - $ref: '#/components/schemas/Comeback'
+          description: comeback is compared likewise. It is absent unless guests that are off usually run within a week.
         scenario:
           allOf:
           - $ref: '#/components/schemas/Scenario'
@@ -2190,6 +2194,9 @@ components:
         origin:
           description: origin is where a manager has the rule, such as in which tag.
           type: string
+        too_new:
+          description: too_new is true if an older agent would not migrate a VM with this rule. note names its host.
+          type: boolean
       required:
       - vm
       - vm_name
@@ -2360,6 +2367,30 @@ components:
       - from
       - name
       - hosts
+      type: object
+    Comeback:
+      description: Comeback is the time at which the guests that are off now usually add most to the allocated memory.
+      properties:
+        at:
+          format: date-time
+          type: string
+        guests:
+          description: guests counts those that run then, and example names one.
+          type: integer
+        example:
+          type: string
+        memory_mib:
+          description: memory_mib is what they add, less the memory of the running guests that are off then.
+          type: number
+        free_mib:
+          description: free_mib is what the hosts in question have left together.
+          type: number
+      required:
+      - at
+      - guests
+      - example
+      - memory_mib
+      - free_mib
       type: object
     Considered:
       description: Considered is one VM or destination that a decision considered.
@@ -3041,6 +3072,10 @@ components:
           items:
             $ref: '#/components/schemas/StoredPeak'
           type: array
+        comeback:
+          allOf:
+          - $ref: '#/components/schemas/Comeback'
+          description: comeback is compared likewise. It is absent unless guests that are off usually run during the drain.
         forced:
           description: forced says that this is the plan of a forced drain. Else more_with_force counts the VMs that only that would move.
           type: boolean
@@ -5676,10 +5711,11 @@ components:
         for_host:
           type: string
         repair:
-          description: repair is set if the step frees capacity for N+1 or for a drain. It only runs when approved.
+          description: repair is set if the step frees capacity for N+1, a drain, or a new VM or reservation. It only runs when approved.
           enum:
           - failover
           - drain
+          - place
           type: string
         copies_disks:
           description: copies_disks is true if approving the step is the consent to copy local disks. Without it, such a step is dropped.
@@ -6224,7 +6260,7 @@ components:
       description: Rule is one rule of a VM, as it was understood.
       properties:
         kind:
-          description: kind is mode, pin, disks, private-networks, affinity, anti-affinity, host or partner.
+          description: kind is mode, pin, priority, disks, private-networks, affinity, anti-affinity, host or partner.
           type: string
         value:
           type: string
@@ -7248,6 +7284,12 @@ components:
         guard_why:
           description: why there is no guard
           type: string
+        priority:
+          description: priority is high or low, if a rule says so.
+          type: string
+        cpu_weight:
+          description: cpu_weight is its share of contended CPUs, as cpu.weight of cgroups, whose default is 100. It is absent if it is not known.
+          type: number
         pin:
           description: pin is the host to which a rule pins the VM, or "here".
           type: string
