@@ -38,6 +38,7 @@ type figures struct {
 	alertFigures
 	memoryFigures
 	agreementFigures
+	considerateFigures
 }
 
 var (
@@ -57,6 +58,7 @@ var (
 	alerted    = flag.Int("alerted", defaultAlertIncidents, "`number` of incidents for the part alerts")
 	allocating = flag.Int("memory", defaultMemorySites, "`number` of sites for the part memory")
 	agreeing   = flag.Int("agreeing", defaultAgreementSites, "`number` of sites for the part agreement")
+	considered = flag.Int("considerate", defaultConsiderateSites, "`number` of sites for the part considerate")
 	judged     = flag.Int("judged", 20, "`number` of sites for the part verdicts")
 )
 

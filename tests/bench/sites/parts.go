@@ -29,6 +29,9 @@ var parts = []part{
 	newPart("agreement", func(ctx context.Context, _ *partRun) (agreementFigures, error) {
 		return measureAgreement(ctx, *first, *agreeing)
 	}),
+	newPart("considerate", func(ctx context.Context, _ *partRun) (considerateFigures, error) {
+		return measureConsiderate(ctx, *first, *considered)
+	}),
 	newPart("runway", func(ctx context.Context, r *partRun) (runwayFigures, error) {
 		return measureRunway(ctx, &r.page, *first, *growing, *traceDir)
 	}),
