@@ -28,7 +28,7 @@ func (p *packing) checkHost(u *unit, h *host) (lacks string) {
 	switch {
 	case h.Closed != "":
 		return lacksHosts
-	case !h.hasMemoryFor(u.needs...), u.respectsPlaces() && h.whyKept(u.needs, p.now) != "":
+	case !h.hasMemoryFor(u.needs...), u.whyTakesPlace(h, p.now) != "":
 		return risk.Memory.String()
 	case p.whyForbidden(u, h) != "":
 		return lacksRules
@@ -49,7 +49,7 @@ func (p *packing) explainHost(u *unit, h *host) string {
 	if !h.hasMemoryFor(u.needs...) {
 		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB, Overcommit: u.needs[0].Overcommit})
 	}
-	if why := h.whyKept(u.needs, p.now); why != "" && u.respectsPlaces() {
+	if why := u.whyTakesPlace(h, p.now); why != "" {
 		return why
 	}
 	if why := p.whyNoSpace(h, u.needs...); why != "" {

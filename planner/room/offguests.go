@@ -60,6 +60,17 @@ func addRunning(growth *longterm.Growth, needs []*planner.Need) {
 // respectsPlaces reports whether kept memory is not free for a unit. An optional migration has its own check.
 func (u *unit) respectsPlaces() bool { return u.from == nil && !u.isReservation }
 
+// whyTakesPlace is whyKept for a new VM. A guest that starts in its own place takes nobody's, even if the places exceed the memory.
+func (u *unit) whyTakesPlace(h *host, now time.Time) string {
+	isOwn := func(g longterm.OffGuest) bool {
+		return strings.EqualFold(u.needs[0].Name, g.Name) && u.sumMemory() <= planner.MiB(g.MemoryMiB)
+	}
+	if !u.respectsPlaces() || slices.ContainsFunc(h.OffGuests, isOwn) {
+		return ""
+	}
+	return h.whyKept(u.needs, now)
+}
+
 // whyKept says why some guests do not fit beside those that are off; empty: they do. A guest may take its own place.
 func (h *host) whyKept(needs []*planner.Need, now time.Time) string {
 	takesMemory := slices.ContainsFunc(needs, func(n *planner.Need) bool { return n.HugePageKiB == 0 && n.Memory > 0 })

@@ -313,3 +313,22 @@ func TestBalancingKeepsMonthEndPeaksApart(t *testing.T) {
 		})
 	}
 }
+
+// The guests of hv1 are overcommitted by day, so their places exceed its memory.
+func TestGuestMayStartInItsOwnPlace(t *testing.T) {
+	runSiteFrom(t, "advise", "01-11 18:55", func(s *Site) {
+		first := s.addHostWith(32, 128, likeVMs{"rds", 5, 4, 32, 8, loadBetween(7, 19, 1)})
+		s.addHostWith(32, 128)
+		s.startAllAgents()
+		s.Pass(5 * time.Minute)
+		first.shutDownVMs("rds")
+		s.Pass(2 * time.Minute)
+
+		for memoryGiB, fits := range map[float64]bool{32: true, 64: false} {
+			_, err := Try[api.Placements](first, "POST /place", api.PlaceRequest{Name: "rds0", VCPUs: 4, MemoryMiB: memoryGiB * gib})
+			if (err == nil) != fits {
+				t.Errorf("rds0 with %.0f GiB: %v", memoryGiB, err)
+			}
+		}
+	})
+}
