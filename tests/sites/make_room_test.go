@@ -3,6 +3,7 @@ package sites
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -94,6 +95,26 @@ func TestNoMigrationsAreOfferedThatWouldNotHelp(t *testing.T) {
 
 				refusal := c.request(s.Hosts[1])
 				if refusal == nil || offeredPlan.MatchString(refusal.Error()) {
+					t.Errorf("the answer is %v", refusal)
+				}
+			})
+		})
+	}
+}
+
+func TestOfferedMigrationSparesBusyAndImportantVMs(t *testing.T) {
+	for want, priorities := range map[string]map[string]string{"idle": {}, "web": {"idle": "high"}, "db": {"db": "low"}} {
+		t.Run(want, func(t *testing.T) {
+			Run(t, "advise", func(s *Site) {
+				host := HostSpec{Name: "hv1", Cores: 32, GiB: 64}
+				for name, cores := range map[string]float64{"db": 6, "web": 1, "idle": 0.1} {
+					host.VMs = append(host.VMs, VMSpec{Name: name, VCPUs: 8, GiB: 16, Cores: cores, Priority: priorities[name]})
+				}
+				s.AddHost(host)
+				s.AddHost(HostSpec{Name: "hv2", Cores: 32, GiB: 64})
+				s.WarmUp()
+
+				if refusal := newReserveRequest(24, 0)(s.Hosts[0]); !strings.Contains(fmt.Sprint(refusal), "after migrating "+want+" from") {
 					t.Errorf("the answer is %v", refusal)
 				}
 			})
