@@ -5,6 +5,7 @@ package decisiontext
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"headroom/internal/measure"
@@ -47,6 +48,9 @@ func OfDecision(d *planner.Decision, to string) string {
 			host, d.ConfirmsAt.UTC().Format("15:04:05 MST"))
 	case d.Inputs.Pressure >= 1:
 		return fmt.Sprintf("No migration would gain more than it costs, although %s.", describeLoad(d))
+	case len(d.Inputs.LowPriority) > 0:
+		return fmt.Sprintf("No migration: %s. VMs with low priority count only as far as they slow others: %s.",
+			describeLoad(d), strings.Join(d.Inputs.LowPriority, ", "))
 	}
 	return fmt.Sprintf("No migration: %s.", describeLoad(d))
 }

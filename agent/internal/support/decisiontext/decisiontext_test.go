@@ -1,6 +1,7 @@
 package decisiontext
 
 import (
+	"strings"
 	"testing"
 
 	"headroom/planner"
@@ -11,5 +12,15 @@ func TestCauseNamesTheResourceThatIsRelieved(t *testing.T) {
 	d.Inputs.Pressure = 1.2 // of the CPU
 	if got, want := OfCause(&d), "hv1 is at risk of running short of network bandwidth (largest consumer: video)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOverloadedHostThatStaysNamesItsLowVMs(t *testing.T) {
+	d := planner.Decision{Name: "hv1", Action: planner.ActionStay}
+	d.Inputs.VMs, d.Inputs.LowPriority = 6, []string{"batch (0.20 of 27.50 cores)"}
+
+	const want = " VMs with low priority count only as far as they slow others: batch (0.20 of 27.50 cores)."
+	if got := OfDecision(&d, ""); !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, want it to end with %q", got, want)
 	}
 }
