@@ -99,9 +99,17 @@ func (r *risks) addCapacity(c *api.Capacity) {
 
 	r.addRunway(c.Runway)
 	if HasExcessPeak(c) {
-		for _, sentence := range c.ExplainPeaks() {
-			r.add(api.CauseEarlierPeak, "", "%s", sentence)
-		}
+		r.addPeaks(c)
+	}
+}
+
+// addPeaks gives the warning about guests that are off, which is the last sentence, one of them as its subject.
+func (r *risks) addPeaks(c *api.Capacity) {
+	for _, sentence := range c.ExplainPeaks() {
+		r.add(api.CauseEarlierPeak, "", "%s", sentence)
+	}
+	if c.Comeback.IsShort() {
+		(*r)[len(*r)-1].Subject = c.Comeback.Example
 	}
 }
 

@@ -34,3 +34,13 @@ func TestNoHostIsGivenUpWhileTheLoadGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestsThatAreOffHaveTheirOwnNextStep(t *testing.T) {
+	c := api.Capacity{Fits: true, Hosts: []api.Loss{{Name: "hv1", Fits: true}, {Name: "hv2", Fits: true}}, Runway: &api.Runway{},
+		Comeback: &api.Comeback{Guests: 5, Example: "rds0", MemoryMiB: 4096, FreeMiB: 1024}}
+
+	steps := strings.Join(NewOverview(&c).ListSteps(), " ")
+	if !strings.Contains(steps, "guests that are off, such as rds0") || strings.Contains(steps, "earlier peak") {
+		t.Errorf("the next steps are %q", steps)
+	}
+}

@@ -135,11 +135,22 @@ func (o *Overview) addRiskSteps(faults []api.VerdictCause, w riskWriter) {
 	if hasProblem {
 		o.addStep(urgentOutage, "Fix the open problems: `headroom health` has the remedies.")
 	}
-	addStep(api.CauseEarlierPeak, urgentGrowth, "Check whether the earlier peak can return.")
+	o.addPeakSteps(subjects[api.CauseEarlierPeak])
 	if len(subjects[api.CauseIncident]) == 0 {
 		addStep(api.CauseGuestsSlowed, urgentContention, "See when %s was slow with `headroom history VM`.")
 	}
 	addStep(api.CauseGuestMemoryGrows, urgentContention, "Look for a memory leak in %s, or give it more memory.")
+}
+
+// addPeakSteps takes the subjects of earlier peaks: a guest that is off, or none for a peak of the stored history.
+func (o *Overview) addPeakSteps(subjects []string) {
+	for _, guest := range slices.Compact(subjects) {
+		if guest == "" {
+			o.addStep(urgentGrowth, "Check whether the earlier peak can return.")
+		} else {
+			o.addStep(urgentGrowth, "Check whether the guests that are off, such as "+guest+", must be able to start after a host failure.")
+		}
+	}
 }
 
 // addUnknownSteps covers the gaps for which the state has no step.
