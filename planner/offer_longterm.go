@@ -12,12 +12,15 @@ import (
 // An optional migration must also be harmless beside the guests that are off, and at the peaks of earlier months. The
 // destination works out both, and the source decides. So neither refuses a drain, relief or an operator.
 
+// olderPeakLimit is the share of a host's cores that the mean of an hour may reach. The minutes of that hour were higher.
+const olderPeakLimit = 0.85
+
 // Foretold is what a host's long-term history has against a guest.
 type Foretold struct {
 	// KeptMemory must stay free beside the guest, for those that are off. KeptFor says so in words.
 	KeptMemory MiB    `json:"kept_mib,omitempty"`
 	KeptFor    string `json:"kept_for,omitempty"`
-	// Overload is what the guest would have added to the host's lack of cores.
+	// Overload is what the guest would have added to the host's demand beyond olderPeakLimit.
 	Overload longterm.Overload `json:"overload,omitzero"`
 }
 
@@ -118,13 +121,21 @@ func (s *source) sumOlderLoads(c *candidate) *longterm.Load {
 	return longterm.SumLoads(loads, s.now)
 }
 
+// findOlderOverload compares a load with the host's guests, without some VMs. The result's share is of all cores.
+func (h *Host) findOlderOverload(load *longterm.Load, without []*VM, now time.Time) longterm.Overload {
+	cores := float64(h.usableCapacity().CPU + h.YieldingCores)
+	found := longterm.FindOverload(load, h.listOlderLoads(without), olderPeakLimit*cores, now)
+	found.Share *= olderPeakLimit
+	return found
+}
+
 // foretellArrival answers the probe of a migration that may be optional.
 func (h *Host) foretellArrival(need *Need, now time.Time) (f Foretold) {
 	if need.OlderLoad == nil {
 		return f
 	}
 
-	f.Overload = longterm.FindOverload(need.OlderLoad, h.listOlderLoads(nil), float64(h.usableCapacity().CPU+h.YieldingCores), now)
+	f.Overload = h.findOlderOverload(need.OlderLoad, nil, now)
 	if growth := h.sumGrowth(); growth != nil {
 		growth.AddRunning(need.UsualHours, float64(ordinaryMemory(need.Memory, need.HugePageKiB)))
 		kept := findKept(growth, now)
@@ -144,8 +155,7 @@ func (s *source) whyForetold(c *candidate, dst *destination) string {
 	}
 
 	// An event that overloaded all hosts must not end load balancing for months.
-	cores := float64(s.h.usableCapacity().CPU + s.h.YieldingCores)
-	here := longterm.FindOverload(s.sumOlderLoads(c), s.h.listOlderLoads(c.vms), cores, s.now)
+	here := s.h.findOlderOverload(s.sumOlderLoads(c), c.vms, s.now)
 	if f.Overload.CoreSeconds <= here.CoreSeconds {
 		return ""
 	}
