@@ -37,7 +37,7 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 	} else if text := d.Decision.ExplainVM(vm.ID, s.opts.Policy()); isHere && text != "" {
 		out.Text = slices.Insert(out.Text, 0, "About "+vm.Name+": "+text+".")
 	}
-	out.Note = cmp.Or(s.explainBalancer(&vm), explainKeptMemory(&host))
+	out.Note = cmp.Or(s.explainBalancer(&vm), s.explainKeptMemory(&host))
 	if out.Note != "" {
 		out.Text = append(out.Text, out.Note)
 	}
@@ -59,13 +59,22 @@ func (s *Source) explainBalancer(vm *planner.VM) string {
 	return planner.DescribeOtherBalancer(name) + "."
 }
 
-// explainKeptMemory says why a host counts as fuller than its running guests make it; empty: it does not.
-func explainKeptMemory(host *planner.Host) string {
-	kept := host.DescribeKeptMemory(time.Now())
-	if kept == "" {
-		return ""
+// explainKeptMemory says why this host, or an emptier one, counts as fuller than its running guests make it; empty: none does.
+func (s *Source) explainKeptMemory(host *planner.Host) string {
+	const effect = ". Load balancing counts that memory as used."
+
+	if kept := host.DescribeKeptMemory(time.Now()); kept != "" {
+		return host.Name + " " + kept + effect
 	}
-	return host.Name + " " + kept + ". Load balancing counts that memory as used."
+
+	own := host.Use()
+	for _, peer := range s.opts.Cluster.List() {
+		use := peer.Use
+		if use != nil && use.Needed > use.Allocated && use.Allocated*own.Usable < own.Allocated*use.Usable {
+			return peer.Name + " keeps memory for guests that are off, which `headroom plan` names" + effect
+		}
+	}
+	return ""
 }
 
 // newExplanation tells a decision with what is known of it since. vm is the VM that the

@@ -91,7 +91,7 @@ func (h *host) whyKept(needs []*planner.Need, now time.Time) string {
 	if kept.MemoryMiB == 0 || planner.MiB(kept.MemoryMiB) <= left {
 		return ""
 	}
-	return kept.Describe(others) + ", and only " + measure.Size(max(0, left)) + " would be left"
+	return kept.Describe(others) + ", and only " + measure.Size(max(0, left)) + " would be left (a place ends when its guest is deleted, or after 8 days off)"
 }
 
 // findKept returns the memory that the host keeps for its guests that are off.

@@ -167,6 +167,12 @@ func TestBalancingKeepsThePlaceOfGuestsThatAreOffAtNight(t *testing.T) {
 		if !strings.Contains(note, "hv1 keeps 160 GiB for rds0 and 4 more, which are off and usually run on Wednesday") {
 			t.Errorf("explain says %q", note)
 		}
+		if note := Ask[api.Explanation](s.Hosts[1], "GET /explain/b0", nil).Note; !strings.Contains(note, "hv1 keeps memory for guests that are off") {
+			t.Errorf("on a fuller host, explain says %q", note)
+		}
+		if note := s.Hosts[1].AskPlan().Hosts[0].Note; !strings.Contains(note, "keeps 160 GiB for rds0") {
+			t.Errorf("the plan says %q", note)
+		}
 	})
 }
 

@@ -39,6 +39,9 @@ func describePlan(result *clusterplan.Plan, replies snapshotReplies) api.Cluster
 		if note == "" && last.StaysUnbalanced && !hasStep {
 			note = last.Reason
 		}
+		if kept := s.Host.DescribeKeptMemory(plan.At); note == "" && kept != "" {
+			note = s.Host.Name + " " + kept
+		}
 		plan.Hosts = append(plan.Hosts, api.PlannedHost{Name: s.Host.Name, Note: hostcall.CleanText(note, hostcall.MaxText),
 			Before: describeLoad(&s.Host), After: describeLoad(result.After[s.Host.ID])})
 	}
