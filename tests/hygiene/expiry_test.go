@@ -33,6 +33,7 @@ var measuredCode = map[string][]string{
 	"alerts.md":         {"agent/internal/health"},
 	"assess.md":         {"agent/internal/analysis", "agent/internal/capacity", "agent/internal/driver/proxmox"},
 	"capacity.md":       planningCode,
+	"considerate.md":    slices.Concat(balancingCode, []string{"internal/longterm", "agent/internal/analysis/habits"}),
 	"drain.md":          migratingCode,
 	"footprint.md":      {"agent/vms", "agent/history", "agent/hypervisor", "agent/internal/counters", "agent/internal/driver/libvirt", "bpf"},
 	"forecasts.md":      {"predict"},

@@ -32,7 +32,7 @@ func (s *Service) Place(ctx context.Context, r api.PlaceRequest) (api.Placements
 
 // Reserve implements api.RoomSource.
 func (s *Service) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reservation, error) {
-	return s.Placer.Reserve(ctx, r)
+	return s.Placer.ReserveOrOffer(ctx, r)
 }
 
 // Release implements api.RoomSource.

@@ -64,8 +64,8 @@ func (s *Placer) offerApproval(err error) error {
 	return fmt.Errorf("%w: run `headroom approve --plan %s`, and then try again", err, api.PlanID(scattered.steps))
 }
 
-// Reserve is reservations.Keeper.Reserve, which also offers the migrations that would free the memory.
-func (s *Placer) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reservation, error) {
+// ReserveOrOffer is reservations.Keeper.Reserve, which also offers the migrations that would free the memory.
+func (s *Placer) ReserveOrOffer(ctx context.Context, r api.ReserveRequest) (api.Reservation, error) {
 	out, err := s.opts.Reservations.Reserve(ctx, r)
 	if !errors.Is(err, api.ErrConflict) || r.MemoryMiB == 0 {
 		return out, err

@@ -20,8 +20,15 @@ func TestGuestsAreFoundByTheirSockets(t *testing.T) {
 	if err := errors.Join(os.Mkdir(proc+"/net", 0o700), os.WriteFile(filepath.Join(proc, "net/unix"), []byte(table), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	const want = "[{100 unseen   false} {200 container   false} {box container   false} {my web unseen   false} {shop_db unseen   false}]"
-	if got, err := FindGuests(proc); err != nil || fmt.Sprint(got) != want {
+
+	guests, err := FindGuests(proc)
+	var got []string
+	for _, guest := range guests {
+		got = append(got, fmt.Sprint(guest.Name, ": ", guest.Kind))
+	}
+
+	const want = "[100: unseen 200: container box: container my web: unseen shop_db: unseen]"
+	if err != nil || fmt.Sprint(got) != want {
 		t.Errorf("%v, %v", got, err)
 	}
 	if _, err := FindGuests(t.TempDir()); err == nil {

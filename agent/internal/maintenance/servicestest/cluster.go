@@ -133,7 +133,8 @@ func (h *Host) open() (err error) {
 		return err
 	}
 	h.Placer = placement.New(placement.Options{
-		Cluster: h.cluster, Hosts: h.hosts, Surveyor: h.Surveyor, Reservations: h.Keeper, Failover: h.Checker, Logger: log,
+		ID: id, Cluster: h.cluster, Hosts: h.hosts, Surveyor: h.Surveyor, Reservations: h.Keeper, Failover: h.Checker, Logger: log,
+		RememberRepair: func([]api.PlanMove) {},
 		ReadDefinition: func(string, []api.Rule) (planner.VM, error) { return planner.VM{}, nil },
 	})
 	h.Returner, err = returns.Open(returns.Options{
