@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 	"time"
+	_ "time/tzdata" // a bare machine has no time zones
 )
 
 const sampleLength = 5 * time.Minute
