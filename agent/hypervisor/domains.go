@@ -244,10 +244,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 		d.checkDiskLocks(ctx, &dom)
 	}
 	if dom.CPUModel == hostModel {
-		dom.CPUModel = "unknown" // matches no host, so that the VM stays
-		if info, err := d.HostInfo(ctx); err == nil {
-			dom.CPUModel, dom.Hardware.CPU = info.CPUModel, info.CPU
-		}
+		d.addHostCPU(ctx, p, &dom)
 	}
 	if dom.Migratable && (dom.State.Live() || isOffline) || dom.CanFailOver {
 		d.calibrateCPU(ctx, p, &dom)

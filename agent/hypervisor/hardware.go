@@ -90,10 +90,30 @@ func formatCPU(x libvirtxml.DomainCPU) string {
 	return string(b)
 }
 
+// emulatedType is that of a domain without KVM.
+const emulatedType = "qemu"
+
+// addHostCPU describes the processor of a VM that gets all features of its host. An emulated VM gets those of the
+// emulator, even if the host has KVM.
+func (d *Libvirt) addHostCPU(ctx context.Context, pool *calls.Pool, dom *Domain) {
+	info, err := d.HostInfo(ctx)
+	if err == nil && dom.Hardware.Type == emulatedType {
+		info.CPU, err = callLibvirt(ctx, d, pool, "read the emulated CPU", func(c *libvirt.Connect) (string, error) {
+			return readHostCPU(c, emulatedType), nil
+		})
+	}
+	if err != nil {
+		dom.CPUModel = "unknown" // matches no host, so that the VM stays
+		return
+	}
+
+	dom.CPUModel, dom.Hardware.CPU = info.CPUModel, info.CPU
+}
+
 // readHostCPU returns the processor that a VM with host-passthrough sees here; "" if libvirt
-// does not tell.
-func readHostCPU(c *libvirt.Connect) string {
-	text, err := c.GetDomainCapabilities("", "", "", "", 0)
+// does not tell. Without a domain type, libvirt prefers KVM.
+func readHostCPU(c *libvirt.Connect, domainType string) string {
+	text, err := c.GetDomainCapabilities("", "", "", domainType, 0)
 	if err != nil {
 		return ""
 	}

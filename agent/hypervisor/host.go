@@ -53,7 +53,7 @@ func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 	if err != nil {
 		return HostInfo{}, err
 	}
-	h.CPU = readHostCPU(c)
+	h.CPU = readHostCPU(c, "")
 	h.CPUs, h.MemoryMiB = int(node.Cpus), float64(node.Memory)/1024
 	if v, err := c.GetLibVersion(); err == nil {
 		h.Version = fmt.Sprintf("%d.%d.%d", v/1000000, v/1000%1000, v%1000)

@@ -53,7 +53,7 @@ func describeBootCPU(domainType string, x libvirtxml.DomainCPU) string {
 
 // chooseDefaultCheck returns the check that libvirt adds to a definition without one.
 func chooseDefaultCheck(domainType, mode string) string {
-	if domainType == "qemu" && mode != "host-model" { // an emulated CPU
+	if domainType == emulatedType && mode != "host-model" {
 		return cpuCheckNone
 	}
 	return cpuCheckPartial
