@@ -47,8 +47,9 @@ func TestAssessmentOfRealReplies(t *testing.T) {
 			r, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, ReportPeriod: month, NoteProgress: func(string) {}})
 			got := fmt.Sprint(err)
 			if err == nil {
-				got = fmt.Sprintf("%d VMs, %d containers; %v; %s %s",
-					r.Findings.VMs, r.Findings.Containers, r.Findings, r.Capacity.Summary(), r.Capacity.Runway.Summary())
+				got = fmt.Sprintf("%d VMs, %d containers; %v; %s %s %s",
+					r.Findings.VMs, r.Findings.Containers, r.Findings, r.Capacity.Summary(), r.Capacity.Runway.Summary(),
+					r.Report.Assessment.Plan.Hosts[0].Note)
 			}
 			t.Log(got)
 			if !strings.Contains(got, want) {
