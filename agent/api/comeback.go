@@ -23,8 +23,8 @@ type Comeback struct {
 // IsShort reports whether the guests would not fit. c may be nil.
 func (c *Comeback) IsShort() bool { return c != nil && c.MemoryMiB > c.FreeMiB }
 
-// explain compares the guests with the memory that is left in a situation. c may be nil.
-func (c *Comeback) explain(situation string) []string {
+// explainFit compares the guests with the memory that is left in a situation. c may be nil.
+func (c *Comeback) explainFit(situation string) []string {
 	if c == nil {
 		return nil
 	}

@@ -54,7 +54,7 @@ func (c Capacity) ExplainPeaks() []string {
 
 	sentences := explainPeaks(c.Peaks, situation, c.Scenario != nil)
 	if c.Comeback.IsShort() || c.Scenario != nil {
-		sentences = append(sentences, c.Comeback.explain(situation)...)
+		sentences = append(sentences, c.Comeback.explainFit(situation)...)
 	}
 	return sentences
 }

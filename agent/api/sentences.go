@@ -238,7 +238,7 @@ func (l Loss) ExplainDrain() (sentences []string) {
 // Explain says in whole sentences what else bears on the drain.
 func (p DrainPlan) Explain() (sentences []string) {
 	sentences = slices.Concat(p.describeDestinations(), p.WarnOfMemory(), explainPeaks(p.Peaks, "during the drain", true),
-		p.Comeback.explain("during the drain"), p.HA.Explain())
+		p.Comeback.explainFit("during the drain"), p.HA.Explain())
 	if len(p.During) > 0 {
 		sentences = append(sentences, "These hosts are drained at the same time, and take no VM: "+strings.Join(p.During, ", ")+".")
 	}

@@ -35,11 +35,11 @@ func findSlot(at time.Time) int {
 	return (slot + weekSlots) % weekSlots
 }
 
-func (h *Hours) has(slot int) bool { return h[slot/8]&(1<<(slot%8)) != 0 }
-func (h *Hours) add(slot int)      { h[slot/8] |= 1 << (slot % 8) }
+func (h *Hours) hasSlot(slot int) bool { return h[slot/8]&(1<<(slot%8)) != 0 }
+func (h *Hours) addSlot(slot int)      { h[slot/8] |= 1 << (slot % 8) }
 
 // Covers reports whether a time is among the hours. nil stands for all hours.
-func (h *Hours) Covers(at time.Time) bool { return h == nil || h.has(findSlot(at)) }
+func (h *Hours) Covers(at time.Time) bool { return h == nil || h.hasSlot(findSlot(at)) }
 
 // FindFirst returns the first of the hours within a period, and false if there is none.
 func (h *Hours) FindFirst(from time.Time, lasts time.Duration) (time.Time, bool) {
@@ -104,13 +104,13 @@ func LearnHabit(samples []Sample, length time.Duration, now time.Time) Habit {
 	hasBreak := false
 	for slot := range weekSlots {
 		isOftenOn, isOftenOff := seen.daysOn[slot%daySlots] >= usualDays, seen.daysOff[slot%daySlots] >= usualDays
-		isUnobserved := !seen.observed.has(slot) // a weekday that a short history lacks is like the others
-		isExpected := isOftenOn && (seen.ran.has(slot) || isUnobserved)
+		isUnobserved := !seen.observed.hasSlot(slot) // a weekday that a short history lacks is like the others
+		isExpected := isOftenOn && (seen.ran.hasSlot(slot) || isUnobserved)
 		if isExpected {
-			ifOff.add(slot)
+			ifOff.addSlot(slot)
 		}
-		if isExpected || seen.ran.has(slot) || !isOftenOff {
-			ifRunning.add(slot)
+		if isExpected || seen.ran.hasSlot(slot) || !isOftenOff {
+			ifRunning.addSlot(slot)
 		} else {
 			hasBreak = true
 		}
@@ -148,9 +148,9 @@ func countAttendance(samples []Sample, length time.Duration, now time.Time) (see
 	for at := from.Truncate(SlotLength); at.Add(SlotLength).Before(now); at = at.Add(SlotLength) {
 		_, offset := at.In(now.Location()).Zone()
 		slot := findSlot(at.Add(time.Duration(offset-presentOffset) * time.Second))
-		seen.observed.add(slot)
+		seen.observed.addSlot(slot)
 		if ranFor[at.Unix()] > SlotLength/2 {
-			seen.ran.add(slot)
+			seen.ran.addSlot(slot)
 			seen.daysOn[slot%daySlots]++
 		} else {
 			seen.daysOff[slot%daySlots]++

@@ -56,14 +56,14 @@ func newHourlyCores(now time.Time) hourlyCores {
 	return hourlyCores{first: findHour(now) - loadHours, cores: make([]float64, loadHours)}
 }
 
-func (h hourlyCores) add(l *Load) {
+func (h hourlyCores) addLoad(l *Load) {
 	for i := range h.cores {
 		h.cores[i] += l.findCores(h.first + i)
 	}
 }
 
-// encode returns the hours from an index on; nil: there are none.
-func (h hourlyCores) encode(from int) *Load {
+// encodeLoad returns the hours from an index on; nil: there are none.
+func (h hourlyCores) encodeLoad(from int) *Load {
 	cores := h.cores[from:]
 	if len(cores) == 0 {
 		return nil
@@ -101,7 +101,7 @@ func LearnLoad(samples []Sample, length time.Duration, earlier *Load, now time.T
 			from = min(from, i)
 		}
 	}
-	return all.encode(from)
+	return all.encodeLoad(from)
 }
 
 // NewSteadyLoad stands for a guest without a history.
@@ -147,9 +147,9 @@ func SumLoads(loads []*Load, now time.Time) *Load {
 
 	sum := newHourlyCores(now)
 	for _, l := range loads {
-		sum.add(l)
+		sum.addLoad(l)
 	}
-	return sum.encode(0)
+	return sum.encodeLoad(0)
 }
 
 // Overload is the demand beyond a host's cores that one guest adds to that of the others.
@@ -172,7 +172,7 @@ func FindOverload(guest *Load, others []*Load, cores float64, now time.Time) (fo
 
 	sum := newHourlyCores(now)
 	for _, l := range others {
-		sum.add(l)
+		sum.addLoad(l)
 	}
 	for i, without := range sum.cores {
 		added := guest.findCores(sum.first + i)

@@ -83,7 +83,7 @@ type Growth [weekSlots]float64
 func (g *Growth) AddOff(guests OffGuests) {
 	for i := range guests {
 		for slot := range g {
-			if guests[i].Hours.has(slot) {
+			if guests[i].Hours.hasSlot(slot) {
 				g[slot] += guests[i].MemoryMiB
 			}
 		}
@@ -93,7 +93,7 @@ func (g *Growth) AddOff(guests OffGuests) {
 // AddRunning counts a running guest in the hours in which it is off. hours is Habit.IfRunning.
 func (g *Growth) AddRunning(hours *Hours, memoryMiB float64) {
 	for slot := 0; hours != nil && slot < len(g); slot++ {
-		if !hours.has(slot) {
+		if !hours.hasSlot(slot) {
 			g[slot] -= memoryMiB
 		}
 	}

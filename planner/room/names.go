@@ -54,7 +54,9 @@ type tie struct {
 	why   string
 }
 
-func (t tie) excludes(h *host) bool { return len(t.hosts) > 0 && !slices.Contains(t.hosts, h.Sheet) }
+func (t tie) excludesHost(h *host) bool {
+	return len(t.hosts) > 0 && !slices.Contains(t.hosts, h.Sheet)
+}
 
 // findTie returns the hosts that have the name of a new VM, or a shut-off VM that it must stay with.
 func (c *Cluster) findTie(u *unit) tie {

@@ -139,7 +139,7 @@ func (p *packing) findCompanion(u *unit) *planner.Need {
 func (p *packing) weighHosts(u *unit, demands []*risk.Demand) (options []option, refused []Refusal) {
 	for _, h := range slices.Concat(p.hosts, p.closed) {
 		switch {
-		case u.tie.excludes(h):
+		case u.tie.excludesHost(h):
 			refused = append(refused, Refusal{h.Name, u.tie.why})
 		case p.checkHost(u, h) != "":
 			refused = append(refused, Refusal{h.Name, p.explainHost(u, h)})

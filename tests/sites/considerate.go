@@ -33,7 +33,7 @@ type consideratePlay struct {
 func PlayConsiderateSite(t *testing.T, spec ConsiderateSite) (r ConsiderateResult) {
 	Run(t, "advise", func(site *Site) {
 		p := &consideratePlay{Site: site, spec: &spec, storedUntil: spec.Begin.AddDate(0, 0, -spec.HistoryDays)}
-		p.configure()
+		p.configureAgents()
 		for _, h := range spec.Hosts {
 			p.AddHostWithoutAgent(HostSpec{Name: h.Name, Cores: h.Cores, GiB: h.GiB})
 		}
@@ -55,7 +55,7 @@ func PlayConsiderateSite(t *testing.T, spec ConsiderateSite) (r ConsiderateResul
 	return r
 }
 
-func (p *consideratePlay) configure() {
+func (p *consideratePlay) configureAgents() {
 	p.World.BytesPerSecond = linkSpeed * p.spec.Gbit / 10
 	p.Config.Sampling.Interval = config.DurationOf(considerateSample)
 	p.Config.Forecast.Warmup = 6
@@ -75,7 +75,7 @@ func (p *consideratePlay) configure() {
 func (p *consideratePlay) listVisits() (visits []time.Time) {
 	for i := range p.spec.Guests {
 		schedule := p.spec.Guests[i].Schedule
-		if !schedule.covers(p.spec.Begin) {
+		if !schedule.runsAt(p.spec.Begin) {
 			visits = append(visits, schedule.findLastStop(p.spec.Begin))
 		}
 	}
@@ -123,7 +123,7 @@ func (p *consideratePlay) skipTo(at time.Time) {
 func (p *consideratePlay) storeHistory(g *ConsiderateGuest, until time.Time) {
 	var points []history.Point
 	for at := p.storedUntil; until.Sub(at) >= api.ImportStep; at = at.Add(api.ImportStep) {
-		if g.Schedule.covers(at) {
+		if g.Schedule.runsAt(at) {
 			points = append(points, history.Point{At: at, Mean: g.findCores(at)})
 		}
 	}
@@ -139,7 +139,7 @@ func (p *consideratePlay) followSchedules() {
 	now := time.Now()
 	for i := range p.spec.Guests {
 		g := &p.spec.Guests[i]
-		vm := VMSpec{Name: g.Name, VCPUs: g.VCPUs, GiB: g.GiB, IsOff: !g.Schedule.covers(now)}
+		vm := VMSpec{Name: g.Name, VCPUs: g.VCPUs, GiB: g.GiB, IsOff: !g.Schedule.runsAt(now)}
 		vm.Priority, vm.CPUWeight = g.Priority, g.Weight
 		vm.Demand = func(age time.Duration) float64 { return g.findCores(now.Add(age)) }
 

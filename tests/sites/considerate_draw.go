@@ -270,7 +270,7 @@ func (d *considerateDraw) isSound() bool {
 func (d *considerateDraw) drawOverload() {
 	host := pickOne(d.Rand, d.site.Hosts...)
 	guests := slices.DeleteFunc(d.site.listGuests(host.Name, nil), func(g *ConsiderateGuest) bool {
-		return g.isLow() || !g.Schedule.covers(d.site.Begin)
+		return g.isLow() || !g.Schedule.runsAt(d.site.Begin)
 	})
 
 	vcpus := 0

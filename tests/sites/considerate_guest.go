@@ -17,7 +17,7 @@ const (
 	Nights      Schedule = "22:00-06:00"
 )
 
-func (s Schedule) covers(at time.Time) bool {
+func (s Schedule) runsAt(at time.Time) bool {
 	switch s {
 	case Days7To19:
 		return isBetween(at, 7, 19)
@@ -35,7 +35,7 @@ func (s Schedule) covers(at time.Time) bool {
 // findLastStop returns when a guest that is off was shut down.
 func (s Schedule) findLastStop(at time.Time) time.Time {
 	stop := at.Truncate(time.Hour)
-	for !s.covers(stop.Add(-time.Hour)) {
+	for !s.runsAt(stop.Add(-time.Hour)) {
 		stop = stop.Add(-time.Hour)
 	}
 	return stop
@@ -86,7 +86,7 @@ type ConsiderateGuest struct {
 func (g *ConsiderateGuest) findCores(at time.Time) float64 {
 	cores := g.Cores
 	switch {
-	case !g.Schedule.covers(at):
+	case !g.Schedule.runsAt(at):
 		return 0
 	case g.SurgeCores > 0 && !at.Before(g.SurgeAt):
 		cores = g.SurgeCores
@@ -108,7 +108,7 @@ type guestGroup []*ConsiderateGuest
 // sumGiB returns the memory of the guests that run at a time.
 func (guests guestGroup) sumGiB(at time.Time) (sum float64) {
 	for _, g := range guests {
-		if g.Schedule.covers(at) {
+		if g.Schedule.runsAt(at) {
 			sum += g.GiB
 		}
 	}

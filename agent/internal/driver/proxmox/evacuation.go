@@ -46,7 +46,7 @@ func (m *Manager) DescribeEvacuation(ctx context.Context, ids map[string]planner
 func (c *cluster) listEvacuees(ids map[string]planner.VMID) (guests []room.Evacuee) {
 	for _, id := range slices.Sorted(maps.Keys(c.ha.services)) {
 		s := c.ha.services[id]
-		if c.locate(&s) != c.node || !s.shouldRun() || s.CRMState == "error" {
+		if c.findNodeOf(&s) != c.node || !s.shouldRun() || s.CRMState == "error" {
 			continue
 		}
 		resource := c.describeResource(&s)
@@ -79,7 +79,7 @@ func (c *cluster) countGuests(counting hamodel.Counting) room.Tally {
 	for _, s := range c.ha.services {
 		isManaged[word(vmidOf(s.reference()))] = true
 		if s.occupiesNode() {
-			tally.Guests[c.locate(&s)]++
+			tally.Guests[c.findNodeOf(&s)]++
 		}
 	}
 

@@ -100,7 +100,7 @@ func (m *Manager) listDecidedMigrations(ctx context.Context, c *cluster, begun [
 	for _, id := range slices.Sorted(maps.Keys(ha.services)) {
 		s := ha.services[id]
 		hasBegun := slices.ContainsFunc(begun, func(t nodeTask) bool { return t.isWorking() && string(t.VMID) == vmidOf(s.reference()) })
-		if s.isMoving() && !hasBegun && c.locate(&s) != c.node {
+		if s.isMoving() && !hasBegun && c.findNodeOf(&s) != c.node {
 			decided = append(decided, driver.Task{ID: id, Text: "HA's migration of " + id + ", which may lead to this node,"})
 		}
 	}

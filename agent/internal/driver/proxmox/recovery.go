@@ -41,7 +41,7 @@ func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource) 
 // listStoppedResources leaves out the disabled ones, which HA does not recover.
 func (c *cluster) listStoppedResources() (stopped []hamodel.Resource) {
 	for _, id := range slices.Sorted(maps.Keys(c.ha.services)) {
-		if s := c.ha.services[id]; s.Wanted == "stopped" && c.locate(&s) == c.node {
+		if s := c.ha.services[id]; s.Wanted == "stopped" && c.findNodeOf(&s) == c.node {
 			stopped = append(stopped, *c.describeResource(&s))
 		}
 	}
@@ -84,7 +84,7 @@ func (c *cluster) describeResource(s *service) *hamodel.Resource {
 	for _, id := range c.ha.listSeparated(s.ID, partners) {
 		resource.Apart[hamodel.ID(id)] = ""
 		if other := c.ha.services[id]; other.occupiesNode() {
-			resource.Apart[hamodel.ID(id)] = c.locate(&other)
+			resource.Apart[hamodel.ID(id)] = c.findNodeOf(&other)
 		}
 	}
 	return resource
@@ -146,8 +146,8 @@ func (m *Manager) listLacks(c *cluster, g *guest) map[string]string {
 
 func (s *service) reference() string { return strings.TrimPrefix(s.ID, "vm:") }
 
-// locate returns a guest's node. HA's own status lags behind a migration.
-func (c *cluster) locate(s *service) string {
+// findNodeOf returns a guest's node. HA's own status lags behind a migration.
+func (c *cluster) findNodeOf(s *service) string {
 	return string(cmp.Or(c.resources[word(vmidOf(s.reference()))].Node, s.Node))
 }
 

@@ -182,7 +182,7 @@ func (m *metricServer) isNeeded(r row) bool {
 
 // takeGuestValue passes on a row's value, or keeps it until the guest's size is known.
 func (r *reader) takeGuestValue(v Value, row row) error {
-	g, err := r.guests.find(v.Name)
+	g, err := r.guests.findGuest(v.Name)
 	if err != nil {
 		return err
 	}

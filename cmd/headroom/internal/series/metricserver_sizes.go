@@ -40,7 +40,7 @@ func newGuestJoin() guestJoin {
 	return guestJoin{byName: map[string]*joinedGuest{}, nodeIndexes: map[string]int32{}}
 }
 
-func (j *guestJoin) find(name string) (*joinedGuest, error) {
+func (j *guestJoin) findGuest(name string) (*joinedGuest, error) {
 	if g := j.byName[name]; g != nil {
 		return g, nil
 	}
@@ -53,7 +53,7 @@ func (j *guestJoin) find(name string) (*joinedGuest, error) {
 	return g, nil
 }
 
-func (j *guestJoin) hold(list *[]heldValue, v Value) error {
+func (j *guestJoin) holdValue(list *[]heldValue, v Value) error {
 	j.count++
 	if j.count > maxHeldValues || len(j.nodes) > maxSeries || len(v.Host) > maxName {
 		return fmt.Errorf("there are more than %d values or %d nodes: export five-minute means, or pivot the fields into columns", maxHeldValues, maxSeries)
@@ -73,7 +73,7 @@ func (j *guestJoin) hold(list *[]heldValue, v Value) error {
 func (j *guestJoin) addValue(v Value) error {
 	g := j.byName[v.Name]
 	g.unit = v.Unit
-	return j.hold(&g.values, v)
+	return j.holdValue(&g.values, v)
 }
 
 // addSize keeps only the changes of a size within a series.
@@ -91,11 +91,11 @@ func (j *guestJoin) addSize(g *joinedGuest, field string, v Value) error {
 	if isRepeated || !(v.Number > 0) {
 		return nil
 	}
-	return j.hold(sizes, v)
+	return j.holdValue(sizes, v)
 }
 
-// emit calls use for the values of each guest, in the order of time.
-func (j *guestJoin) emit(use func(Value) error) error {
+// emitValues calls use for the values of each guest, in the order of time.
+func (j *guestJoin) emitValues(use func(Value) error) error {
 	for _, name := range slices.Sorted(maps.Keys(j.byName)) {
 		g := j.byName[name]
 		for _, list := range [][]heldValue{g.values, g.vcpus, g.memory} {

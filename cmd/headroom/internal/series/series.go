@@ -95,7 +95,7 @@ func Read(in io.Reader, o Options, use func(Value) error) (notes []string, err e
 	if err := r.parts.emitSums(func(v Value) error { return r.emitValue(v, nil) }); err != nil {
 		return nil, err
 	}
-	if err := r.guests.emit(use); err != nil {
+	if err := r.guests.emitValues(use); err != nil {
 		return nil, err
 	}
 	if len(r.series) == 0 {
