@@ -88,7 +88,7 @@ const (
 
 var adviceCases = []adviceCase{
 	{"a VM as Incus makes it, with pinned CPUs and cluster.evacuate=stop",
-		bareProfile + "launch --profile bare -c limits.cpu=0-0 -c cluster.evacuate=stop", mayMove,
+		bareProfile + "launch --profile bare -c limits.cpu=0-0 -c cluster.evacuate=stop", "mend; says 'headroom accept x topology:.* on '$other doctor x",
 		[]string{"cluster.evacuate=auto", "private-networks=leave", setStateful, "disks=move"}},
 	{"a VM whose profile became stateful while it ran", `incus profile copy default late; incus profile unset late migration.stateful
 		launch --profile late; incus profile set late migration.stateful=true || true; sleep 20`, mayMove, []string{setStateful}},
@@ -198,11 +198,36 @@ func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]
 	}
 	out, err := p.from.Run(limited, head+c.script)
 	fmt.Fprint(os.Stderr, out)
+	if err == nil {
+		err = p.acceptFindings(limited, head, out)
+	}
+
 	effect := adviceEffect{output: out, errScript: err, isRunning: p.isRunning(ctx, "x"), isOtherPaused: p.isPaused(ctx, p.guest)}
 	if errLost := p.checkMachines(ctx); errLost != nil {
 		return " | NOT JUDGED | ", errors.Join(err, errLost)
 	}
 	return c.judgeEffect(effect, figures)
+}
+
+var acceptCommand = regexp.MustCompile("run `(headroom accept [^`]*)` on (\\S+)")
+
+// acceptFindings runs each `headroom accept` of an output on the host that it names. Then the guest must be able to migrate.
+func (p *pair) acceptFindings(ctx context.Context, head, output string) error {
+	commands := acceptCommand.FindAllStringSubmatch(output, -1)
+	if len(commands) == 0 {
+		return nil
+	}
+
+	for _, match := range commands {
+		command, machine := match[1], p.from
+		if match[2] == p.to.Name() {
+			machine = p.to
+		}
+		if err := machine.RunQuietly(ctx, command); err != nil {
+			return err
+		}
+	}
+	return p.from.RunQuietly(ctx, head+mayMove)
 }
 
 // adviceEffect is what has come of a case's script.
