@@ -39,6 +39,7 @@ import (
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/maintenance/shutdown"
 	"headroom/agent/internal/power"
+	"headroom/agent/internal/recording"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/safety/accepted"
 	"headroom/agent/internal/sharedstorage"
@@ -102,6 +103,8 @@ type Options struct {
 	open driver.Open // makes the driver in place of Driver
 	// sharesProcess is as in hosts.Options.
 	sharesProcess bool
+	// recordedPressure is nil except in an assessment.
+	recordedPressure *recording.Pressure
 	// historyReplaced is set if Open has moved a damaged history aside.
 	historyReplaced bool
 	// findUplinks searches for Uplinks again; nil: they are fixed.

@@ -74,6 +74,9 @@ func assessCluster(ctx context.Context, r agentless.Request, recorded *recording
 	out.Findings.Unknowns = slices.Concat(out.Findings.Unknowns, doubts, s.doubtEstimatedPeaks(&out.Capacity))
 	out.Capacity.Verdict = verdict.JudgeAgentlessFailover(&out)
 	out.Capacity.Risks = verdict.JudgeAgentlessRisks(&out, false)
+	if r.WantsSource {
+		out.Source = s.newSource(ctx, out)
+	}
 	return out, cmp.Or(ctx.Err(), err)
 }
 
@@ -81,7 +84,7 @@ func (s *assessment) openAgents(ctx context.Context, setDriver func(*Options)) e
 	var network inprocess.Network
 	for _, h := range s.recorded.Hosts {
 		o := Options{Config: config.Default(), ID: planner.HostID(h.Name), Name: h.Name, Logger: slog.New(slog.DiscardHandler),
-			Mesh: network.AddNode(h.Name, h.Failure), Store: h, Journal: h, Host: h, sharesProcess: true}
+			Mesh: network.AddNode(h.Name, h.Failure), Store: h, Journal: h, Host: h, sharesProcess: true, recordedPressure: &s.recorded.Pressure}
 		if h.Failure != nil {
 			continue
 		}
@@ -131,7 +134,7 @@ func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.Cl
 	back = min(back, max(time.Hour, now.Sub(s.recorded.DetailedSince)))
 	out := api.ClusterReport{At: now, From: now.Add(-back), Name: s.recorded.Name}
 	out.Assessment = s.agents[0].historyQueries.Assess(ctx, api.Period{From: out.From, To: now})
-	if out.Assessment.PlanBenefit != nil { // the statistics have neither CPU wait, nor where each guest ran
+	if out.Assessment.PlanBenefit != nil { // the statistics do not say where each guest ran
 		out.Assessment.PlanBenefit = &api.Benefit{}
 	}
 	for _, h := range s.recorded.Hosts {
@@ -149,6 +152,7 @@ func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.Cl
 func (s *assessment) listFindings(ctx context.Context) agentless.Findings {
 	out := agentless.Findings{Platform: s.recorded.Platform, Immobile: []agentless.ImmobileGuest{}, FullStorages: s.recorded.FullStorages}
 	out.Unknowns = append([]agentless.Unknown{}, s.recorded.Unknowns...)
+	out.HasPressure = s.recorded.Pressure.Step > 0
 	for _, h := range s.recorded.Hosts {
 		out.Hosts = append(out.Hosts, h.Name)
 	}
@@ -198,7 +202,7 @@ func (s *assessment) explainImmobile(ctx context.Context, source *planner.Host, 
 	return why
 }
 
-// recheckWithUnclearMemory names the verdicts that depend on recording.Host.UnclearMiB. It changes the agents' views.
+// recheckWithUnclearMemory names the verdicts that depend on recording.Host.UnclearMiB.
 func (s *assessment) recheckWithUnclearMemory(ctx context.Context, scenario api.Scenario, cautious *api.Capacity) ([]agentless.Unknown, error) {
 	unclearMiB := 0.0
 	for _, a := range s.agents {
@@ -207,10 +211,8 @@ func (s *assessment) recheckWithUnclearMemory(ctx context.Context, scenario api.
 	if cautious.Fits || unclearMiB == 0 {
 		return nil, nil
 	}
-	for _, a := range s.agents {
-		a.recorded.Present.Memory.AvailableMiB += a.recorded.UnclearMiB
-		a.publishView(ctx)
-	}
+	s.addUnclearMemory(ctx, 1)
+	defer s.addUnclearMemory(ctx, -1)
 	hopeful, err := s.agents[len(s.agents)-1].failover.CapacityIf(ctx, scenario) // the first one pauses after an answer
 	var undecided []string
 	for _, loss := range cautious.Hosts {
@@ -225,6 +227,14 @@ func (s *assessment) recheckWithUnclearMemory(ctx context.Context, scenario api.
 	text := fmt.Sprintf("The memory may suffice for the failure of %s. Up to %s of a host count as its own use, "+
 		"because this version's API does not tell them from the cache of ZFS or from the VMs' memory.", names.ListFew(undecided), measure.Size(unclearMiB))
 	return []agentless.Unknown{{Subject: agentless.SubjectOwnMemory, Text: text, AffectsFailover: true}}, nil
+}
+
+// addUnclearMemory counts the unclear memory as available with the sign 1, and takes that back with -1.
+func (s *assessment) addUnclearMemory(ctx context.Context, sign float64) {
+	for _, a := range s.agents {
+		a.recorded.Present.Memory.AvailableMiB += sign * a.recorded.UnclearMiB
+		a.publishView(ctx)
+	}
 }
 
 // doubtEstimatedPeaks qualifies a verdict that needs the VMs to stay below their sizes, if their use is only estimated.

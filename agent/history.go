@@ -78,7 +78,7 @@ func (a *Agent) openHistoryQueries() (err error) {
 	a.historyQueries, err = queries.New(queries.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Store: a.opts.Store, Logger: a.log,
 		Interval: a.config().Sampling.Interval.Duration, Decisions: a.decisions, Migrations: a.migrations,
-		View: a.view.Load, HostName: a.cluster.HostName, IsSimulated: a.opts.Simulated,
+		View: a.view.Load, HostName: a.cluster.HostName, IsSimulated: a.opts.Simulated, Recorded: (*queries.Recording)(a.opts.recordedPressure),
 		ComputePlan:  func(ctx context.Context) (api.ClusterPlan, error) { return a.advisor.ComputePlan(ctx) },
 		ListHosts:    a.hosts.List,
 		AdviceExpiry: func() time.Duration { return a.config().Planner.ApprovalExpires.Duration },

@@ -25,8 +25,8 @@ type Assessment struct {
 	Waited []Consumer `json:"waited"`
 	// Slowed lists the VMs that lost a noticeable share of their time to any resource, the one with most first.
 	Slowed []Consumer `json:"slowed,omitempty"`
-	// Incidents has the worst one of each guest in the last week of the period, the one with most lost time first.
-	Incidents []GuestIncident `json:"incidents,omitempty"`
+	// Incidents are those of the last week of the period, or without agents of its last month, newest first.
+	Incidents []ClusterIncident `json:"incidents,omitempty"`
 	// SlowStorages are the shared storages to which VMs lost a noticeable share of their time.
 	SlowStorages []SlowStorage `json:"slow_storages,omitempty"`
 	// SizedVMs counts the running VMs that have enough history to judge their size.
@@ -43,21 +43,6 @@ type Assessment struct {
 	// Trend is null with less than a week of history, or if a host is missing.
 	Trend   *MemoryTrend `json:"trend"`
 	Missing []SilentHost `json:"missing"`
-}
-
-// IncidentAge is how long an incident counts as a risk.
-const IncidentAge = 7 * 24 * time.Hour
-
-// GuestIncident is an unbroken time in which a guest lost a tenth of its time or more.
-type GuestIncident struct {
-	VM   string    `json:"vm"`
-	Name string    `json:"name"`
-	Host string    `json:"host"`
-	From time.Time `json:"from"`
-	// LastedS is its length, and Share the mean share of that time which the guest lost.
-	LastedS  float64  `json:"lasted_s"`
-	Share    float64  `json:"share"`
-	Resource Resource `json:"resource"`
 }
 
 // GuestFindings has the lists of an Assessment for some guests.
@@ -126,6 +111,8 @@ type Benefit struct {
 	// AvoidableCS is the measured CPU wait on the overloaded sources of a plan, as far as other hosts had free cores
 	// and memory. It is an upper bound for this plan and further ones together.
 	AvoidableCS float64 `json:"avoidable_core_seconds,omitempty"`
+	// Overloads covers all resources whose limits are known. Agents of earlier releases send none.
+	Overloads OverloadEstimate `json:"overloads,omitzero"`
 }
 
 // SavedTime is an estimate of how much less time VMs lose to each resource, in VM-seconds. A negative figure is harm.

@@ -26,7 +26,46 @@ type ClusterPlan struct {
 	Note string `json:"note,omitempty"`
 	// IsTruncated is true if the search has reached its limit of steps or time.
 	IsTruncated bool `json:"truncated,omitempty"`
+	// LastWeek is what the last week's load would have caused in the present placement, and in that after the plan.
+	LastWeek OverloadEstimate `json:"last_week,omitzero"`
 }
+
+// OverloadEstimate compares a placement with migrations and one without them.
+type OverloadEstimate struct {
+	Without Overloads `json:"without"`
+	With    Overloads `json:"with"`
+}
+
+// Overloads counts the times in which the guests of a host need more of a resource than it has.
+type Overloads struct {
+	Incidents int `json:"incidents"`
+	// SlowS is their length, summed over hosts and resources.
+	SlowS float64 `json:"slow_s"`
+}
+
+// PeakChange is the highest load on a limit of a host, as shares of that limit. It covers the present, the forecast
+// of a day and the last week.
+type PeakChange struct {
+	Resource Resource `json:"resource"` // cpu, memory, disk or network
+	// Pool names the disk or uplink.
+	Pool   string  `json:"pool,omitempty"`
+	Before float64 `json:"before"`
+	After  float64 `json:"after"`
+	// Timing and From are those of the higher one.
+	Timing PeakTiming `json:"timing" schema:"enum: [now, daily, forecast, past]"`
+	From   time.Time  `json:"from"`
+}
+
+// PeakTiming says how a peak is known.
+type PeakTiming string
+
+// The values of PeakTiming.
+const (
+	PeakNow      PeakTiming = "now"
+	PeakDaily    PeakTiming = "daily"
+	PeakForecast PeakTiming = "forecast"
+	PeakPast     PeakTiming = "past"
+)
 
 // PlanName is a VM or a host of a plan.
 type PlanName struct {
@@ -65,6 +104,8 @@ type PlanStep struct {
 	AdviseOnly string `json:"advise_only,omitempty"`
 	// QuietUntil is until when, at least, mode auto waits because of quiet hours. An approval starts the step at once.
 	QuietUntil time.Time `json:"quiet_until,omitzero"`
+	// Relief is the peak of the source that a step against contention lowers.
+	Relief *PeakChange `json:"relief,omitempty"`
 }
 
 // PlannedHost is a host before the first step of a plan and after the last.
@@ -72,8 +113,18 @@ type PlannedHost struct {
 	Name   string      `json:"name"`
 	Before PlannedLoad `json:"before"`
 	After  PlannedLoad `json:"after"`
+	// Peaks is absent if the host lacks data.
+	Peaks *PlannedPeaks `json:"peaks,omitempty"`
 	// Note says why the host sends or takes no VMs, or what the plan leaves unsolved there.
 	Note string `json:"note,omitempty"`
+}
+
+// PlannedPeaks has the peak of each resource whose limit is known.
+type PlannedPeaks struct {
+	CPU     *PeakChange `json:"cpu,omitempty"`
+	Memory  *PeakChange `json:"memory,omitempty"`
+	Disk    *PeakChange `json:"disk,omitempty"`
+	Network *PeakChange `json:"network,omitempty"`
 }
 
 // PlannedLoad has a host's allocated memory and present CPU demand, as shares of its capacity for VMs. They are null

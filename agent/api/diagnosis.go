@@ -60,6 +60,8 @@ type Incident struct {
 	WaitShare float64 `json:"wait_share"`
 	// LostShare is the share of its time that it lost to the resource.
 	LostShare float64 `json:"lost_share,omitempty"`
+	// IsPressure is true if LostShare is the pressure that a manager has recorded. WaitShare is then unknown.
+	IsPressure bool `json:"is_pressure,omitempty"`
 	// DiskLatencyS is the mean time of its disk requests. IsShared is true if they went to shared storage.
 	DiskLatencyS float64 `json:"disk_latency_s,omitempty"`
 	IsShared     bool    `json:"shared,omitempty"` // its disks are on shared storage
@@ -108,6 +110,8 @@ type DiagnosedHost struct {
 	VCPUs         int       `json:"vcpus"`
 	OverheadCores float64   `json:"overhead_cores,omitempty"` // the part of cpu_cores that the threads of QEMU itself used
 	Loss          *LostTime `json:"loss,omitempty"`
+	// HasOnlyPressure is true for a manager's statistics. WaitShare is then unknown.
+	HasOnlyPressure bool `json:"only_pressure,omitempty"`
 	// Unusual lists the VMs with far more disk or network traffic than usual. That alone proves no cause.
 	Unusual []Neighbour `json:"unusual"`
 	// Decisions are those during the host's incidents, oldest first.

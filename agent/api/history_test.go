@@ -52,3 +52,22 @@ func TestTimelineKeepsNamesPeriodsAndGaps(t *testing.T) {
 		}
 	}
 }
+
+func (f *fakeSource) Incidents(context.Context, string, Period) (IncidentList, error) {
+	incident := ClusterIncident{Hosts: []string{"alpha"}, Guests: []SlowedGuest{{}}, Responses: []IncidentResponse{{Action: ResponseAdvised}}}
+	return IncidentList{Incidents: []ClusterIncident{incident}, Guests: []SlowedGuest{}, Missing: []SilentHost{}}, nil
+}
+
+func (f *fakeSource) Loads(context.Context, LoadQuery) (Loads, error) {
+	curve := LoadCurve{Past: Values{1, math.NaN()}, Relief: &PeakChange{Timing: PeakDaily}}
+	return Loads{Items: []Load{{Curves: []LoadCurve{curve}, Migrations: []PastMigration{}}}, Missing: []SilentHost{}}, nil
+}
+
+func (f *fakeSource) SizeFindings(context.Context) (SizeFindings, error) {
+	return SizeFindings{Oversized: []OversizedVM{{}}, Growing: []GrowingVM{}, Missing: []SilentHost{}}, nil
+}
+
+func (f *fakeSource) FindRuleCommand(name string, _ RuleChange) (RuleCommand, error) {
+	_, err := f.VMTimeline(context.Background(), name, Period{})
+	return RuleCommand{IsRequired: true, Command: "qm set 100 --delete tags"}, err
+}

@@ -56,7 +56,9 @@ type Migration struct {
 	LeadS        *float64   `json:"lead_s"`
 	ContentionAt *time.Time `json:"predicted_contention_at"`
 	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
-	Resource        string   `json:"resource,omitempty"`
+	Resource string `json:"resource,omitempty"`
+	// Relieves is as in Decision.
+	Relieves        Resource `json:"relieves,omitempty"`
 	ProgressPercent *float64 `json:"progress_percent"`
 	// SpeedBps is that of the copy: at present, and its mean once it has ended.
 	SpeedBps   *float64 `json:"speed_bytes_per_s,omitempty"`

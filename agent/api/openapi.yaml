@@ -787,6 +787,94 @@ paths:
           $ref: '#/components/responses/Error'
       summary: The history of any host
       x-access: readers
+  /v1/history/incidents:
+    get:
+      operationId: incidents
+      parameters:
+      - description: the start of the period; by default an hour before its end
+        in: query
+        name: from
+        schema:
+          format: date-time
+          type: string
+      - description: the end of the period; by default now
+        in: query
+        name: to
+        schema:
+          format: date-time
+          type: string
+      - description: list only the incidents that slowed this guest
+        in: query
+        name: vm
+        schema:
+          type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/IncidentList'
+          description: OK
+        "400":
+          $ref: '#/components/responses/Error'
+        "404":
+          $ref: '#/components/responses/Error'
+      summary: The periods in which guests lost time to contention, within at most 31 days
+      x-access: readers
+  /v1/history/load:
+    get:
+      operationId: loads
+      parameters:
+      - description: how far to look back and ahead
+        in: query
+        name: span
+        schema:
+          default: day
+          enum:
+          - hour
+          - day
+          - week
+          type: string
+      - description: the name or ID of a host; may be repeated
+        in: query
+        name: host
+        schema:
+          type: string
+      - description: a guest, in place of hosts
+        in: query
+        name: vm
+        schema:
+          type: string
+      - description: UUID:HOST, a migration whose effect to add; may be repeated up to 100 times
+        in: query
+        name: move
+        schema:
+          type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Loads'
+          description: OK
+        "400":
+          $ref: '#/components/responses/Error'
+        "404":
+          $ref: '#/components/responses/Error'
+      summary: The past and the expected load of all hosts, of some, or of one guest
+      x-access: readers
+  /v1/history/sizes:
+    get:
+      operationId: sizeFindings
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/SizeFindings'
+          description: OK
+      summary: The oversized, undersized, idle and growing guests, without the cost of a whole report
+      x-access: readers
   /v1/history/vms:
     get:
       operationId: consumers
@@ -1785,6 +1873,51 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Change the rules of a VM
       x-access: operators
+  /v1/vms/{vm}/rules/command:
+    get:
+      operationId: ruleCommand
+      parameters:
+      - description: the name or UUID of the VM
+        in: path
+        name: vm
+        required: true
+        schema:
+          type: string
+      - description: that of the rules
+        in: query
+        name: kind
+        schema:
+          type: string
+      - description: that of the rules
+        in: query
+        name: level
+        schema:
+          type: string
+      - description: that of one rule; may be repeated
+        in: query
+        name: value
+        schema:
+          type: string
+      - description: remove them
+        in: query
+        name: remove
+        schema:
+          type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RuleCommand'
+          description: OK
+        "400":
+          $ref: '#/components/responses/Error'
+        "404":
+          $ref: '#/components/responses/Error'
+        "409":
+          $ref: '#/components/responses/Error'
+      summary: Check a change of a VM's rules, and return the platform's command if headroom cannot make it
+      x-access: peers
 components:
   responses:
     Error:
@@ -1955,9 +2088,9 @@ components:
             $ref: '#/components/schemas/Consumer'
           type: array
         incidents:
-          description: incidents has the worst one of each guest in the last week of the period, the one with most lost time first.
+          description: incidents are those of the last week of the period, or without agents of its last month, newest first.
           items:
-            $ref: '#/components/schemas/GuestIncident'
+            $ref: '#/components/schemas/ClusterIncident'
           type: array
         slow_storages:
           description: slow_storages are the shared storages to which VMs lost a noticeable share of their time.
@@ -2035,6 +2168,10 @@ components:
         avoidable_core_seconds:
           description: avoidable_core_seconds is the measured CPU wait on the overloaded sources of a plan, as far as other hosts had free cores and memory. It is an upper bound for this plan and further ones together.
           type: number
+        overloads:
+          allOf:
+          - $ref: '#/components/schemas/OverloadEstimate'
+          description: overloads covers all resources whose limits are known. Agents of earlier releases send none.
       required:
       - without_core_seconds
       - with_core_seconds
@@ -2295,6 +2432,65 @@ components:
       - self
       - overview
       type: object
+    ClusterIncident:
+      description: ClusterIncident is a period in which guests lost a tenth of their time or more to one resource of a host, or to one shared storage. A guest at its own limit is not part of it.
+      properties:
+        from:
+          format: date-time
+          type: string
+        to:
+          format: date-time
+          type: string
+        ongoing:
+          description: ongoing is true if it lasts into the latest step of the history.
+          type: boolean
+        hosts:
+          description: hosts has several only for shared storage.
+          items:
+            type: string
+          type: array
+        resource:
+          description: cpu, memory, disk or network
+          type: string
+        storages:
+          description: storages names the shared storages of the slowed guests, if they waited for one.
+          items:
+            type: string
+          type: array
+        guests:
+          description: guests has up to 20 of the guest_count slowed guests, the one with most lost time first.
+          items:
+            $ref: '#/components/schemas/SlowedGuest'
+          type: array
+        guest_count:
+          type: integer
+        lost_s:
+          description: lost_s is the time that all guests have lost together, and worst_share the highest share of any guest in any step.
+          type: number
+        worst_share:
+          type: number
+        diagnosis:
+          allOf:
+          - $ref: '#/components/schemas/Incident'
+          description: diagnosis is the finding for the first guest, in which that guest may be the cause too. It is null until its host has examined it.
+          nullable: true
+        responses:
+          description: responses are the migrations that headroom made or advised meanwhile, oldest first.
+          items:
+            $ref: '#/components/schemas/IncidentResponse'
+          type: array
+      required:
+      - from
+      - to
+      - hosts
+      - resource
+      - guests
+      - guest_count
+      - lost_s
+      - worst_share
+      - diagnosis
+      - responses
+      type: object
     ClusterPlan:
       description: ClusterPlan is the sequence of migrations that mode auto would make in the cluster.
       properties:
@@ -2326,6 +2522,10 @@ components:
         truncated:
           description: truncated is true if the search has reached its limit of steps or time.
           type: boolean
+        last_week:
+          allOf:
+          - $ref: '#/components/schemas/OverloadEstimate'
+          description: last_week is what the last week's load would have caused in the present placement, and in that after the plan.
       required:
       - id
       - at
@@ -2814,6 +3014,9 @@ components:
           type: number
         loss:
           $ref: '#/components/schemas/LostTime'
+        only_pressure:
+          description: only_pressure is true for a manager's statistics. wait_share is then unknown.
+          type: boolean
         unusual:
           description: unusual lists the VMs with far more disk or network traffic than usual. That alone proves no cause.
           items:
@@ -3517,34 +3720,6 @@ components:
             $ref: '#/components/schemas/GrowingVM'
           type: array
       type: object
-    GuestIncident:
-      description: GuestIncident is an unbroken time in which a guest lost a tenth of its time or more.
-      properties:
-        vm:
-          type: string
-        name:
-          type: string
-        host:
-          type: string
-        from:
-          format: date-time
-          type: string
-        lasted_s:
-          description: lasted_s is its length, and share the mean share of that time which the guest lost.
-          type: number
-        share:
-          type: number
-        resource:
-          type: string
-      required:
-      - vm
-      - name
-      - host
-      - from
-      - lasted_s
-      - share
-      - resource
-      type: object
     Handover:
       description: Handover says what the maintenance mode of the platform's HA manager would do after a drain.
       properties:
@@ -4160,6 +4335,9 @@ components:
         lost_share:
           description: lost_share is the share of its time that it lost to the resource.
           type: number
+        is_pressure:
+          description: is_pressure is true if lost_share is the pressure that a manager has recorded. wait_share is then unknown.
+          type: boolean
         disk_latency_s:
           description: disk_latency_s is the mean time of its disk requests. shared is true if they went to shared storage.
           type: number
@@ -4208,6 +4386,71 @@ components:
       - limit
       - host_cores
       - consumers
+      type: object
+    IncidentList:
+      description: IncidentList has the incidents that overlap a period.
+      properties:
+        from:
+          format: date-time
+          type: string
+        to:
+          format: date-time
+          type: string
+        incidents:
+          description: incidents has the newest one first.
+          items:
+            $ref: '#/components/schemas/ClusterIncident'
+          type: array
+        guests:
+          description: guests has the sums of each guest over all incidents, the one with most lost time first.
+          items:
+            $ref: '#/components/schemas/SlowedGuest'
+          type: array
+        measured_s:
+          description: measured_s is for how much of the period the host with the longest history has measured. With 0, an empty list says nothing.
+          type: number
+        step_s:
+          description: step_s is the resolution of the times and the shares.
+          type: number
+        missing:
+          items:
+            $ref: '#/components/schemas/SilentHost'
+          type: array
+      required:
+      - from
+      - to
+      - incidents
+      - guests
+      - measured_s
+      - step_s
+      - missing
+      type: object
+    IncidentResponse:
+      description: IncidentResponse is a migration against contention, away from the host of an incident.
+      properties:
+        action:
+          enum:
+          - migrated
+          - failed
+          - advised
+          type: string
+        at:
+          format: date-time
+          type: string
+        vm_name:
+          type: string
+        from:
+          type: string
+        to:
+          type: string
+        decision_id:
+          type: string
+      required:
+      - action
+      - at
+      - vm_name
+      - from
+      - to
       type: object
     IncomingReply:
       description: IncomingReply is the answer. If Allow is true, the arrival is in the journal.
@@ -4304,6 +4547,112 @@ components:
       - peer
       - mib_per_s
       - samples
+      type: object
+    Load:
+      description: Load is that of one host or guest.
+      properties:
+        name:
+          type: string
+        curves:
+          description: curves has CPU, memory, disk and network, in that order.
+          items:
+            $ref: '#/components/schemas/LoadCurve'
+          type: array
+        migrations:
+          description: migrations are the completed ones since From, oldest first.
+          items:
+            $ref: '#/components/schemas/PastMigration'
+          type: array
+      required:
+      - name
+      - curves
+      - migrations
+      type: object
+    LoadCurve:
+      description: LoadCurve is the demand for one resource, in cores, MiB or bytes per second. A step of more than five minutes has the load of its highest five minutes, so that no overload is averaged away.
+      properties:
+        resource:
+          description: cpu, memory, disk or network
+          type: string
+        pool:
+          description: pool names the disk or uplink with the highest peak. If past_of_all_pools, the past includes the host's other ones.
+          type: string
+        past_of_all_pools:
+          type: boolean
+        limit:
+          description: 'limit is the load from which guests slow down, or the size of a guest; 0: none is known.'
+          type: number
+        present:
+          description: 'present is the load now; null: not known.'
+          nullable: true
+          type: number
+        past:
+          items:
+            nullable: true
+            type: number
+          type: array
+        imported_until:
+          description: Before imported_until, the past is the imported or copied history of the present guests.
+          format: date-time
+          type: string
+        expected:
+          description: expected is the forecast, and high its 90th percentile. From repeats_from on, expected repeats the last week of the present guests.
+          items:
+            nullable: true
+            type: number
+          type: array
+        high:
+          items:
+            nullable: true
+            type: number
+          type: array
+        repeats_from:
+          format: date-time
+          type: string
+        planned:
+          description: planned is expected after the migrations of the query. It is absent if none concerns the host.
+          items:
+            nullable: true
+            type: number
+          type: array
+        relief:
+          allOf:
+          - $ref: '#/components/schemas/PeakChange'
+          description: relief is how those migrations that leave the host change its peak.
+      required:
+      - resource
+      - limit
+      - present
+      - past
+      - expected
+      - high
+      type: object
+    Loads:
+      description: Loads has the past and the expected load of hosts, or of a guest.
+      properties:
+        at:
+          format: date-time
+          type: string
+        from:
+          description: The past begins at from, and ends with the step that contains At. The future begins with that same step.
+          format: date-time
+          type: string
+        step_s:
+          type: number
+        items:
+          items:
+            $ref: '#/components/schemas/Load'
+          type: array
+        missing:
+          items:
+            $ref: '#/components/schemas/SilentHost'
+          type: array
+      required:
+      - at
+      - from
+      - step_s
+      - items
+      - missing
       type: object
     Loss:
       description: Loss is the loss of one host or zone.
@@ -4724,6 +5073,9 @@ components:
           type: string
         resource:
           description: 'resource is what runs short: cpu, memory, disk or network. Older agents name none.'
+          type: string
+        relieves:
+          description: relieves is as in Decision.
           type: string
         progress_percent:
           nullable: true
@@ -5195,6 +5547,29 @@ components:
       - host
       - short_mib
       type: object
+    OverloadEstimate:
+      description: OverloadEstimate compares a placement with migrations and one without them.
+      properties:
+        without:
+          $ref: '#/components/schemas/Overloads'
+        with:
+          $ref: '#/components/schemas/Overloads'
+      required:
+      - without
+      - with
+      type: object
+    Overloads:
+      description: Overloads counts the times in which the guests of a host need more of a resource than it has.
+      properties:
+        incidents:
+          type: integer
+        slow_s:
+          description: slow_s is their length, summed over hosts and resources.
+          type: number
+      required:
+      - incidents
+      - slow_s
+      type: object
     OverrideReply:
       description: OverrideReply says that an override is in the journal.
       properties:
@@ -5435,6 +5810,9 @@ components:
           type: number
         is_container:
           type: boolean
+        reference:
+          description: reference is its number under a manager, such as 103 or ct:200.
+          type: string
         starting:
           description: starting is true if its demand is not known yet because it has just started or arrived.
           type: boolean
@@ -5575,6 +5953,37 @@ components:
       required:
       - reason
       - for_s
+      type: object
+    PeakChange:
+      description: PeakChange is the highest load on a limit of a host, as shares of that limit. It covers the present, the forecast of a day and the last week.
+      properties:
+        resource:
+          description: cpu, memory, disk or network
+          type: string
+        pool:
+          description: pool names the disk or uplink.
+          type: string
+        before:
+          type: number
+        after:
+          type: number
+        timing:
+          description: timing and from are those of the higher one.
+          enum:
+          - now
+          - daily
+          - forecast
+          - past
+          type: string
+        from:
+          format: date-time
+          type: string
+      required:
+      - resource
+      - before
+      - after
+      - timing
+      - from
       type: object
     PlaceRequest:
       additionalProperties: false
@@ -5776,6 +6185,10 @@ components:
           description: quiet_until is until when, at least, mode auto waits because of quiet hours. An approval starts the step at once.
           format: date-time
           type: string
+        relief:
+          allOf:
+          - $ref: '#/components/schemas/PeakChange'
+          description: relief is the peak of the source that a step against contention lowers.
       required:
       - move
       - why
@@ -5795,6 +6208,10 @@ components:
           $ref: '#/components/schemas/PlannedLoad'
         after:
           $ref: '#/components/schemas/PlannedLoad'
+        peaks:
+          allOf:
+          - $ref: '#/components/schemas/PlannedPeaks'
+          description: peaks is absent if the host lacks data.
         note:
           description: note says why the host sends or takes no VMs, or what the plan leaves unsolved there.
           type: string
@@ -5864,6 +6281,18 @@ components:
       - gain_core_seconds
       - cost_core_seconds
       - copy_seconds
+      type: object
+    PlannedPeaks:
+      description: PlannedPeaks has the peak of each resource whose limit is known.
+      properties:
+        cpu:
+          $ref: '#/components/schemas/PeakChange'
+        memory:
+          $ref: '#/components/schemas/PeakChange'
+        disk:
+          $ref: '#/components/schemas/PeakChange'
+        network:
+          $ref: '#/components/schemas/PeakChange'
       type: object
     PlannedVM:
       description: PlannedVM is what the cluster's plan does with one VM.
@@ -6288,6 +6717,23 @@ components:
             $ref: '#/components/schemas/Rule'
           type: array
       type: object
+    RuleCommand:
+      description: RuleCommand says how to change a guest's rules on a platform where headroom cannot.
+      properties:
+        required:
+          description: required is false if headroom changes the rules itself. The rest is then empty.
+          type: boolean
+        command:
+          description: 'command is to be run on the guest''s host; empty: its tags need no change.'
+          type: string
+        other_steps:
+          description: other_steps are needed too, such as the removal of an HA rule.
+          items:
+            type: string
+          type: array
+      required:
+      - required
+      type: object
     RuleReport:
       description: RuleReport has the rules of the cluster, sorted by VM.
       properties:
@@ -6653,6 +7099,35 @@ components:
       - host
       - problem
       type: object
+    SizeFindings:
+      description: SizeFindings are those lists of a report of 30 days that are about the sizes of guests.
+      properties:
+        oversized:
+          items:
+            $ref: '#/components/schemas/OversizedVM'
+          type: array
+        undersized:
+          items:
+            $ref: '#/components/schemas/SizedVM'
+          type: array
+        idle:
+          items:
+            $ref: '#/components/schemas/SizedVM'
+          type: array
+        growing:
+          description: growing includes containers.
+          items:
+            $ref: '#/components/schemas/GrowingVM'
+          type: array
+        missing:
+          items:
+            $ref: '#/components/schemas/SilentHost'
+          type: array
+      required:
+      - oversized
+      - growing
+      - missing
+      type: object
     SizedVM:
       description: SizedVM is an undersized or an idle VM, with the evidence from some Days of history.
       properties:
@@ -6795,6 +7270,31 @@ components:
       - name
       - victims
       - consumers
+      type: object
+    SlowedGuest:
+      description: SlowedGuest is what one guest has lost in some incidents.
+      properties:
+        vm:
+          type: string
+        name:
+          type: string
+        incidents:
+          type: integer
+        slow_s:
+          description: slow_s is for how long the guest was slowed, and lost_s how much of that time it lost.
+          type: number
+        lost_s:
+          type: number
+        worst_share:
+          description: worst_share is the highest share of a step that it lost.
+          type: number
+      required:
+      - vm
+      - name
+      - incidents
+      - slow_s
+      - lost_s
+      - worst_share
       type: object
     Status:
       description: Status is how the agent and its host are.

@@ -151,6 +151,8 @@ type OverviewVM struct {
 	Loss         *LostTime `json:"loss,omitempty"`
 	PeakP90Cores *float64  `json:"peak_p90_cores"` // within the next minutes
 	IsContainer  bool      `json:"is_container,omitempty"`
+	// Reference is its number under a manager, such as 103 or ct:200.
+	Reference string `json:"reference,omitempty"`
 	// IsStarting is true if its demand is not known yet because it has just started or arrived.
 	IsStarting bool `json:"starting,omitempty"`
 	// PeakMemoryMiB is what a container counts for in N+1, drains and leases.

@@ -47,7 +47,8 @@ type parameter struct {
 
 func listRoutes() []route {
 	return slices.Concat(
-		statusRoutes, vmRoutes, clusterRoutes, overviewRoutes, reportRoutes, historyRoutes, auditRoutes, decisionRoutes, planRoutes,
+		statusRoutes, vmRoutes, clusterRoutes, overviewRoutes, reportRoutes, historyRoutes, incidentRoutes, loadRoutes, sizeRoutes,
+		auditRoutes, decisionRoutes, planRoutes,
 		commandRoutes, maintenanceRoutes, healthRoutes, silenceRoutes, modeRoutes, rollingRoutes, cordonRoutes, capacityRoutes,
 		powerRoutes, migrationRoutes, cancelRoutes, deletionRoutes, ruleRoutes, imageRoutes, eventRoutes, notificationRoutes,
 		acceptanceRoutes, serverRoutes,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"headroom/internal/rulekind"
 )
@@ -97,6 +98,20 @@ type RuleChange struct {
 	Add    []Rule `json:"add,omitempty"`
 }
 
+// RuleCommand says how to change a guest's rules on a platform where headroom cannot.
+type RuleCommand struct {
+	// IsRequired is false if headroom changes the rules itself. The rest is then empty.
+	IsRequired bool `json:"required"`
+	// Command is to be run on the guest's host; empty: its tags need no change.
+	Command string `json:"command,omitempty"`
+	// OtherSteps are needed too, such as the removal of an HA rule.
+	OtherSteps []string `json:"other_steps,omitempty"`
+}
+
+type ruleCommandSource interface {
+	FindRuleCommand(vm string, change RuleChange) (RuleCommand, error)
+}
+
 // RulesTarget is the request for the rules of a host's VMs, for ReadHost.
 const RulesTarget = "/rules"
 
@@ -110,6 +125,15 @@ var ruleRoutes = []route{{
 	parameters: []parameter{{name: "host", description: "only those of the VMs on this host (name or ID)"}},
 	handler: answerRequest(func(s RuleSource, r *http.Request) (RuleReport, error) {
 		return s.CheckRules(r.Context(), r.URL.Query().Get("host")), nil
+	}),
+}, {
+	pattern: "GET /vms/{vm}/rules/command", access: forPeers,
+	id: "ruleCommand", summary: "Check a change of a VM's rules, and return the platform's command if headroom cannot make it",
+	parameters: []parameter{vmParameter, {name: "kind", description: "that of the rules"}, {name: "level", description: "that of the rules"},
+		{name: "value", description: "that of one rule; may be repeated"}, {name: "remove", description: "remove them", schema: "type: boolean"}},
+	failures: []int{400, 404, 409},
+	handler: answerRequest(func(s ruleCommandSource, r *http.Request) (RuleCommand, error) {
+		return s.FindRuleCommand(r.PathValue("vm"), parseRuleChange(r.URL.Query()))
 	}),
 }, {
 	pattern: "POST /vms/{vm}/rules", access: forOperators, audit: "change-rules",
@@ -136,4 +160,30 @@ func (c *Client) CheckRules(ctx context.Context, host string) (RuleReport, error
 // ChangeRules changes the rules of a VM of this host, and returns them as they are then.
 func (c *Client) ChangeRules(ctx context.Context, vm string, change RuleChange) (VMRules, error) {
 	return post[VMRules](ctx, c, "/vms/"+url.PathEscape(vm)+"/rules", change)
+}
+
+func parseRuleChange(query url.Values) RuleChange {
+	var rules []Rule
+	for _, value := range query["value"] {
+		rules = append(rules, Rule{Kind: query.Get("kind"), Value: value, Level: query.Get("level")})
+	}
+	if len(rules) == 0 {
+		rules = []Rule{{Kind: query.Get("kind"), Level: query.Get("level")}}
+	}
+
+	if query.Get("remove") == "true" {
+		return RuleChange{Remove: rules}
+	}
+	return RuleChange{Add: rules}
+}
+
+// FindRuleCommand checks the addition or removal of rules of one kind and level, for a VM of this host. It changes nothing.
+func (c *Client) FindRuleCommand(ctx context.Context, vm string, rules []Rule, isRemoval bool) (RuleCommand, error) {
+	query := url.Values{"remove": {strconv.FormatBool(isRemoval)}}
+	for _, r := range rules {
+		query.Set("kind", r.Kind)
+		query.Set("level", r.Level)
+		query.Add("value", r.Value)
+	}
+	return get[RuleCommand](ctx, c, "/vms/"+url.PathEscape(vm)+"/rules/command", query)
 }

@@ -138,12 +138,15 @@ func (c *Cluster) Run(ctx context.Context) error {
 	m.Handle(methodModel, c.answerModel)
 	m.Handle(methodHistory, c.answerHistory)
 	m.Handle(methodPause, c.answerPause)
-	m.Handle(methodRead, c.answerRead)
+	c.ServeReads()
 	m.Handle(methodCancel, c.answerCancellation)
 	m.Handle(methodPing, func(context.Context, mesh.HostID, []byte) ([]byte, error) { return nil, nil })
 	m.Handle(methodZone, c.answerZone)
 	return c.followEvents(ctx)
 }
+
+// ServeReads begins to answer the requests of other hosts that only read. Run does that too. It needs a mesh.
+func (c *Cluster) ServeReads() { c.opts.Mesh.Handle(methodRead, c.answerRead) }
 
 // Wait returns when all messages that were sent in the background have ended. Nothing
 // may be sent after it was called. It gossips a drain or cordon that has changed since the last PublishDigest,

@@ -85,6 +85,7 @@ func (l *Migrations) Expect(vm planner.VM, d planner.Decision, cause string) {
 			at := d.At.Add(e.ContentionAt).UTC()
 			m.ContentionAt, m.Resource = &at, d.Resource
 		}
+		m.Relieves = api.Resource(d.RelievedResource)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,3 +40,27 @@ func (s *Source) Diagnose(ctx context.Context, vm string, p api.Period) (api.Dia
 	}
 	return s.opts.Lookback.Diagnose(ctx, vm, p)
 }
+
+// Incidents returns those of the cluster, or of one guest.
+func (s *Source) Incidents(ctx context.Context, vm string, p api.Period) (api.IncidentList, error) {
+	if s.opts.Lookback == nil {
+		return api.IncidentList{}, errNoHistoryQueries
+	}
+	return s.opts.Lookback.Incidents(ctx, vm, p)
+}
+
+// Loads returns the past and the expected load of hosts, or of one guest.
+func (s *Source) Loads(ctx context.Context, q api.LoadQuery) (api.Loads, error) {
+	if s.opts.Lookback == nil {
+		return api.Loads{}, errNoHistoryQueries
+	}
+	return s.opts.Lookback.Loads(ctx, q)
+}
+
+// SizeFindings returns the guests whose size needs attention.
+func (s *Source) SizeFindings(ctx context.Context) (api.SizeFindings, error) {
+	if s.opts.Lookback == nil {
+		return api.SizeFindings{}, errNoHistoryQueries
+	}
+	return s.opts.Lookback.SizeFindings(ctx), nil
+}

@@ -146,6 +146,7 @@ func listOverviewGuests(list []vms.VM, wantsContainers bool) (_ []api.OverviewVM
 		if wantsContainers {
 			vm.IsContainer, vm.PeakMemoryMiB = true, v.AllocatedMiB()
 		}
+		vm.Reference = v.Domain.Reference
 		vm.IsStarting = v.IsStarting || v.Domain.Incoming
 		vm.RSSMiB = api.KnownOrNil(math.Round(v.ResidentMiB))
 		if v.WhyUnmeasured == "" {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 	"headroom/planner/negotiate"
@@ -62,6 +63,24 @@ func (s *Source) listRuleRevisions() rules.Revisions {
 		}
 	}
 	return revisions
+}
+
+// FindRuleCommand checks a change of a VM's rules, and changes nothing.
+func (s *Source) FindRuleCommand(vm string, change api.RuleChange) (api.RuleCommand, error) {
+	v, err := s.findVM(vm)
+	if err != nil {
+		return api.RuleCommand{}, err
+	}
+
+	changed := v.Domain.Metadata.Clone()
+	if err := cmp.Or(s.listRuleRevisions().CheckChange(change), rules.Change(&changed, change)); err != nil {
+		return api.RuleCommand{}, fmt.Errorf("rules of %s: %w", v.Domain.Name, err)
+	}
+
+	if finder, ok := s.opts.Mover.(driver.RuleCommandFinder); ok {
+		return finder.FindRuleCommand(&v.Domain, &changed)
+	}
+	return api.RuleCommand{}, nil
 }
 
 // ChangeRules changes the rules of a VM of this host.

@@ -167,8 +167,8 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 	if out.Mode == "" {
 		out.Mode = string(s.opts.Policy().Mode)
 	}
-	if out.Measured {
-		out.UsedCores, out.WaitCores = r.Used, r.Waited
+	if out.Measured { // an assessment knows only the demand
+		out.UsedCores, out.WaitCores = valueOrZero(api.KnownOrNil(r.Used)), valueOrZero(api.KnownOrNil(r.Waited))
 	}
 	if at := dom.Metadata.MovedAt; !at.IsZero() {
 		out.LastMoved = &at

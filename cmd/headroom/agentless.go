@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,11 @@ import (
 
 const tokenVariable = "HEADROOM_PROXMOX_TOKEN"
 
+// agentlessFlagNames has that of the address first.
+var agentlessFlagNames = []string{"proxmox", "proxmox-token-file", "proxmox-ca", "proxmox-fingerprint"}
+
+const agentlessExample = "--proxmox https://pve1:8006"
+
 const agentlessHelp = `
 
 With --proxmox, the command needs no agents. It reads a cluster of Proxmox VE through the
@@ -30,14 +36,14 @@ var (
 	errAgentlessXML     = fmt.Errorf("%w: --xml is for libvirt; with --proxmox, give --vcpus and --memory, or --like", cli.ErrUsage)
 )
 
-// agentlessFlags let report, capacity and place read a manager's API in place of asking agents.
+// agentlessFlags let report, capacity, place and ui read a manager's API in place of asking agents.
 type agentlessFlags struct {
 	url, tokenFile, caFile, fingerprint string
 }
 
 func (f *agentlessFlags) addFlags(cmd *cobra.Command) {
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
-		if isAgentless(cmd) {
+		if isDemo, _ := cmd.Flags().GetBool("demo"); isDemo || isAgentless(cmd) { // only ui has that flag
 			return nil
 		}
 		return cmd.Root().PersistentPreRunE(cmd, args) // it looks for an agent
@@ -51,8 +57,7 @@ func (f *agentlessFlags) addFlags(cmd *cobra.Command) {
 
 // isAgentless reports whether a command was given any of these flags.
 func isAgentless(cmd *cobra.Command) bool {
-	isGiven := cmd.Flags().Changed
-	return isGiven("proxmox") || isGiven("proxmox-token-file") || isGiven("proxmox-ca") || isGiven("proxmox-fingerprint")
+	return slices.ContainsFunc(agentlessFlagNames, cmd.Flags().Changed)
 }
 
 func (f *agentlessFlags) assessCluster(cmd *cobra.Command, request agentless.Request) (_ *agentless.Result, err error) {
@@ -82,7 +87,7 @@ func (f *agentlessFlags) checkUsage(flags *pflag.FlagSet) error {
 			return fmt.Errorf("%w: --proxmox asks no agent, so it takes no --%s", cli.ErrUsage, name)
 		}
 	}
-	for _, name := range []string{"proxmox-token-file", "proxmox-ca", "proxmox-fingerprint"} {
+	for _, name := range agentlessFlagNames[1:] {
 		if flag := flags.Lookup(name); flag.Changed && flag.Value.String() == "" {
 			return fmt.Errorf("%w: --%s is empty: give a value, or leave it out", cli.ErrUsage, name)
 		}

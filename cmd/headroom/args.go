@@ -67,3 +67,13 @@ func (e *env) acceptHostName(cmd *cobra.Command, args []string) error {
 	}
 	return nil
 }
+
+// refuseFlags returns an error if any of some flags is given beside another.
+func refuseFlags(cmd *cobra.Command, beside string, names ...string) error {
+	for _, name := range names {
+		if cmd.Flags().Changed(name) {
+			return fmt.Errorf("%w: --%s takes no --%s", cli.ErrUsage, beside, name)
+		}
+	}
+	return nil
+}

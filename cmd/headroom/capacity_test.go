@@ -14,8 +14,8 @@ import (
 	"headroom/agent/hypervisor/simulated"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/clitest"
+	"headroom/internal/simcluster"
 	"headroom/mesh"
-	"headroom/tests/simcluster"
 )
 
 // capacityCluster is hv1 with the VM web1, and hv2 with db1. Each has 8 cores, and memory for 8 such VMs.

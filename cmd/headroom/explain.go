@@ -75,9 +75,10 @@ func (c *explainCmd) explainSlowness(ctx context.Context, vm string) error {
 }
 
 func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
+	var plan api.ClusterPlan
 	if !isDecisionID(what) {
 		endProgress := cli.ShowProgress(c.errOut, "Computing the plan")
-		_, _ = c.useClient().ClusterPlan(ctx) // the VM's host explains the newest plan, or its own decision without one
+		plan, _ = c.useClient().ClusterPlan(ctx) // the VM's host explains the newest plan, or its own decision without one
 		endProgress()
 	}
 	var arrival, pin string
@@ -96,6 +97,7 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 		if arrival != "" {
 			cli.WriteRow(w, arrival)
 		}
+		writeLines(w, describePlannedRelief(&plan, &x))
 		if !c.verbose && x.Decision.Summary != "" { // an older agent sends only the details
 			writeLines(w, summariseExplanation(&x, pin))
 			return
@@ -108,6 +110,19 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 		cli.WriteRow(w, "Decision: "+x.Decision.ID)
 		cli.WriteRow(w, learnedLine(x.Learned))
 	})
+}
+
+// describePlannedRelief says which peak the VM's step of a plan lowers, if it has such a step.
+func describePlannedRelief(plan *api.ClusterPlan, x *api.Explanation) []string {
+	if x.Plan == nil || x.Plan.ID != plan.ID || x.Plan.Step < 1 || x.Plan.Step > len(plan.Steps) {
+		return nil
+	}
+
+	step := &plan.Steps[x.Plan.Step-1]
+	if step.Relief == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("With %s on %s, %s.", x.VM, step.Move.To.Name, historytext.DescribeReason(step, plan.At))}
 }
 
 // summariseExplanation returns the decision, what it means for the VM in question, and its outcome.

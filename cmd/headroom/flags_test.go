@@ -19,8 +19,8 @@ import (
 
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/clitest"
+	"headroom/internal/simcluster"
 	"headroom/tests/require"
-	"headroom/tests/simcluster"
 )
 
 var extremeValues = []string{"", "0", "-1", "1", "0.999", "1e300", "NaN", "Inf", "65535", "9223372036854775807", "1ns", "-5m",

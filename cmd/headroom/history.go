@@ -31,6 +31,7 @@ type historyCmd struct {
 	step         time.Duration
 	host, sort   string
 	csv          bool
+	incidents    bool
 }
 
 func (c *historyCmd) newCommand() *cobra.Command {
@@ -46,9 +47,13 @@ which a VM was ready to run and had no CPU, known elsewhere as CPU ready or stea
 Lost time is the share of its time that a VM lost to contention; for a host, VM-seconds per second.
 
 Each line has the means of one step, and the peak of the CPU wait. --csv and --json have
-finer steps, and the peaks of all values.`,
+finer steps, and the peaks of all values.
+
+--incidents lists the periods in which guests lost a tenth of their time or more, each with
+its cause and headroom's response. It covers 7 days by default, and at most 31.`,
 		Example: `  headroom history web1 --since 7d
   headroom history hv1 --since 'yesterday 13:00' --until 'yesterday 15:00'
+  headroom history --incidents
   headroom history --sort lost --since 1h
   headroom history web1 --since 30d --step 1h --csv > web1.csv`,
 		Args:              cli.RangeArgs(0, 1),
@@ -60,6 +65,11 @@ finer steps, and the peaks of all values.`,
 				return fmt.Errorf("%w: choose --csv or --json", cli.ErrUsage)
 			case len(args) == 1 && (c.host != "" || args[0] == ""):
 				return fmt.Errorf("%w: give the name of one VM or one host", cli.ErrUsage)
+			case c.incidents:
+				if err := refuseFlags(cmd, "incidents", "csv", "sort", "step"); err != nil {
+					return err
+				}
+				return c.listIncidents(cmd.Context(), args)
 			case isList && c.step != 0:
 				return fmt.Errorf("%w: --step needs the name of a VM or host", cli.ErrUsage)
 			case isList:
@@ -77,6 +87,7 @@ finer steps, and the peaks of all values.`,
 	f.StringVar(&c.host, "host", "", "show this `host`, even if a VM has the same name")
 	f.StringVar(&c.sort, "sort", historytext.SortKeys[0], "sort the list by `key`: "+names.Choices(historytext.SortKeys))
 	f.BoolVar(&c.csv, "csv", false, "print CSV for a spreadsheet")
+	f.BoolVar(&c.incidents, "incidents", false, "list the incidents of the cluster, or of the VM or host")
 	return cmd
 }
 

@@ -19,9 +19,9 @@ import (
 	"headroom/agent/config"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
+	"headroom/internal/ports"
 	"headroom/mesh"
 	"headroom/tests/certs"
-	"headroom/tests/ports"
 	"headroom/tests/require"
 )
 

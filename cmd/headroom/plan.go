@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -26,8 +27,8 @@ func (c *planCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan",
 		Short: "Show the migrations that the cluster needs, and each host's load before and after",
-		Long: `Show the cluster's plan: the migrations that mode auto would make, with their cost and each
-host's load before and after. It starts nothing. Every host shows the same plan for as long
+		Long: `Show the cluster's plan: the migrations that mode auto would make, with their reasons and each
+host's peaks before and after. It starts nothing. Every host shows the same plan for as long
 as its steps are valid. "headroom approve --plan ID" applies it, and "headroom reject VM"
 keeps a VM out of it.
 
@@ -100,15 +101,14 @@ func (c *planCmd) showObstacles(ctx context.Context, plan *api.ClusterPlan) erro
 
 func (c *planCmd) writeClusterPlan(w *tabwriter.Writer, p *api.ClusterPlan) {
 	plan := historytext.DescribePlan(p)
-	steps := columns{all: plan.Steps.Head, details: []string{"Gain", "Cost"}}
-	plan.Steps.Head = c.selectCells(steps, steps.all)
-	for i, row := range plan.Steps.Rows {
-		plan.Steps.Rows[i].Cells = c.selectCells(steps, row.Cells)
-	}
+	plan.Steps.Note = historytext.ScoreNote + " " + plan.Steps.Note
 	if !c.verbose {
+		plan.Steps = plan.Steps.WithoutColumns(historytext.ScoreColumns...)
 		plan.Steps.Note = ""
 	}
-	cli.WriteRow(w, plan.Summary)
+
+	cli.WriteRow(w, strings.TrimSpace(plan.Summary+" "+plan.Benefit))
+	writeLines(w, plan.Reasons)
 	writeTables(w, plan.Steps, plan.Hosts)
 	if len(plan.Notes) > 0 {
 		cli.WriteRow(w)

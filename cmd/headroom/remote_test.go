@@ -19,9 +19,9 @@ import (
 	"headroom/agent/hypervisor/simulated"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/clitest"
+	"headroom/internal/simcluster"
 	"headroom/mesh"
 	"headroom/tests/require"
-	"headroom/tests/simcluster"
 )
 
 // useOperatorHome gives the test a home of its own, and returns where its credentials belong. They are also named in the

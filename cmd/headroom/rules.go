@@ -119,11 +119,6 @@ func (c *rulesCmd) changeRules(ctx context.Context, name string, change api.Rule
 	return c.printRules(ctx, vm.VM, vm.Name)
 }
 
-// bindsVM says whether a rule is about the VM with a UUID and a name.
-func bindsVM(r *api.Rule, id, name string) bool {
-	return r != nil && rulekind.Find(r.Kind).Subject == rulekind.VMs && (strings.EqualFold(r.Value, id) || strings.EqualFold(r.Value, name))
-}
-
 // printRules prints the rules of the VM with a UUID, or of all if it is empty. The table also has those of other VMs that bind it.
 func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 	report, err := c.useClient().CheckRules(ctx, "")
@@ -131,7 +126,7 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 		return err
 	}
 	isOthers := func(r api.CheckedRule) bool { return id != "" && r.VM != id }
-	rows := slices.DeleteFunc(slices.Clone(report.Rules), func(r api.CheckedRule) bool { return isOthers(r) && !bindsVM(r.Rule, id, name) })
+	rows := slices.DeleteFunc(slices.Clone(report.Rules), func(r api.CheckedRule) bool { return isOthers(r) && !ruletext.BindsVM(r.Rule, id, name) })
 	report.Rules = slices.DeleteFunc(report.Rules, isOthers)
 	return c.printResult(report, func(w *tabwriter.Writer) {
 		if len(rows) == 0 {

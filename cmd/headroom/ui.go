@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/ui"
 	"headroom/internal/httpserver"
@@ -27,14 +28,16 @@ type uiCmd struct {
 	webConfig string
 	readOnly  bool
 	idleWatts uint
+	isDemo    bool
+	source    agentlessFlags
 }
 
 func (c *uiCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Show the cluster in a web browser",
-		Long: `Serve the web UI until Ctrl-C. It shows all hosts with their forecasts, and each migration
-with its reason and effect. You can also approve, migrate, cordon, drain, return, pause,
+		Long: `Serve the web UI until Ctrl-C. It shows all hosts with their forecasts, the incidents, and each
+migration with its reason and effect. You can also approve, migrate, cordon, drain, return, pause,
 silence, reserve and change rules. Each action asks for confirmation, and --read-only shows
 its command instead. Actions on other hosts require an operator certificate.
 
@@ -48,11 +51,19 @@ To see it on your own machine without a certificate, forward the port through ss
 
 With --web-config it is a read-only service for a team, as in headroom-ui.service. The file has
 the format of Prometheus's web configuration. It must have logins, and beyond loopback also TLS.
-The service uses the agent's read-only socket, or a read-only certificate.`,
-		Example: "  headroom ui\n  headroom ui --read-only\n  headroom ui --listen :8643 --web-config /etc/headroom/ui/web.yml",
-		Args:    cli.ExactArgs(0),
+The service uses the agent's read-only socket, or a read-only certificate.
+
+With --demo it runs a simulated cluster of three hosts, and needs no root and no hypervisor.` + agentlessHelp,
+		Example: "  headroom ui\n  headroom ui --demo\n  headroom ui " + agentlessExample +
+			"\n  headroom ui --listen :8643 --web-config /etc/headroom/ui/web.yml",
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("web-config") {
+			switch {
+			case c.isDemo:
+				return c.serveDemo(cmd)
+			case isAgentless(cmd):
+				return c.serveAssessment(cmd)
+			case cmd.Flags().Changed("web-config"):
 				return c.serveTeam(cmd.Context())
 			}
 			return c.serve(cmd.Context())
@@ -62,6 +73,8 @@ The service uses the agent's read-only socket, or a read-only certificate.`,
 	cmd.Flags().StringVar(&c.webConfig, "web-config", "", "run as a read-only service, with the TLS settings and logins of this `file`")
 	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "disable all actions that make changes")
 	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
+	cmd.Flags().BoolVar(&c.isDemo, "demo", false, "show a simulated cluster, which runs inside this command")
+	c.source.addFlags(cmd)
 	return cmd
 }
 
@@ -71,12 +84,21 @@ func (c *uiCmd) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	if client.IsRemote() {
+		return c.servePages(ctx, client, ui.New, "")
+	}
+	return c.servePages(ctx, client, ui.New, status.HostName)
+}
+
+// servePages serves one operator until ctx ends. With the name of this host, it advises a forwarding with ssh.
+func (c *uiCmd) servePages(ctx context.Context, client *api.Client, newServer func(ui.Options) (*ui.Server, string, error), host string) error {
 	l, err := listenOnLoopback(c.listen)
 	if err != nil {
 		return err
 	}
 	base := "http://" + l.Addr().String()
-	server, path, err := ui.New(ui.Options{Client: client, ReadOnly: c.readOnly || !client.MayOrder(), Logger: slog.New(slog.NewTextHandler(c.errOut, nil)),
+	server, path, err := newServer(ui.Options{Client: client, ReadOnly: c.readOnly || !client.MayOrder(), Logger: slog.New(slog.NewTextHandler(c.errOut, nil)),
 		IdleWatts: float64(c.idleWatts),
 		LinkUsed: func(next string) {
 			fmt.Fprintf(c.out, "The link was used. For another browser:\n  %s%s\n", base, next)
@@ -86,9 +108,9 @@ func (c *uiCmd) serve(ctx context.Context) error {
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String()) // the address of a listener has a port
 	fmt.Fprintf(c.out, "Open this link in a browser. It works once:\n\n  %s%s\n\n", base, path)
-	if !client.IsRemote() {
+	if host != "" {
 		fmt.Fprintf(c.out, "Is your browser on another machine? Then run this there first:\n\n  ssh -L %s:127.0.0.1:%s %s\n\n",
-			port, port, shell.Quote(status.HostName))
+			port, port, shell.Quote(host))
 	}
 	fmt.Fprintln(c.out, "Press Ctrl-C to stop.")
 	return serveUntil(ctx, server.Handler(), func(web *http.Server) error { return web.Serve(l) })
@@ -97,13 +119,11 @@ func (c *uiCmd) serve(ctx context.Context) error {
 // listenOnLoopback listens at an address of the loopback interface. It takes another port
 // if that one is in use.
 func listenOnLoopback(address string) (net.Listener, error) {
-	host, isLoopback, err := parseListenAddress(address)
-	if err != nil {
+	if err := checkLoopback(address); err != nil {
 		return nil, err
 	}
-	if !isLoopback {
-		return nil, fmt.Errorf("%w: --listen %s: without TLS and logins the web UI must stay on 127.0.0.1; use ssh -L, or --web-config", cli.ErrUsage, address)
-	}
+
+	host, _, _ := net.SplitHostPort(address) // it is checked
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		l, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
@@ -112,6 +132,14 @@ func listenOnLoopback(address string) (net.Listener, error) {
 		return nil, fmt.Errorf("listen for the browser: %w", err)
 	}
 	return l, nil
+}
+
+func checkLoopback(address string) error {
+	_, isLoopback, err := parseListenAddress(address)
+	if err == nil && !isLoopback {
+		return fmt.Errorf("%w: --listen %s: without TLS and logins the web UI must stay on 127.0.0.1; use ssh -L, or --web-config", cli.ErrUsage, address)
+	}
+	return err
 }
 
 func parseListenAddress(address string) (host string, isLoopback bool, err error) {

@@ -23,10 +23,10 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/clitest"
+	"headroom/internal/simcluster"
 	"headroom/mesh"
 	"headroom/tests/chromium"
 	"headroom/tests/require"
-	"headroom/tests/simcluster"
 )
 
 // uiService is `headroom ui --web-config` beside two agents.

@@ -28,6 +28,8 @@ type Request struct {
 	Scenario api.Scenario
 	// ReportPeriod is how far the report looks back; 0: there is no report.
 	ReportPeriod time.Duration
+	// WantsSource asks for Result.Source. It needs a report.
+	WantsSource bool
 	// Place asks only where new VMs should start; nil: the capacity is checked. It must reserve nothing.
 	Place *api.PlaceRequest
 	// NoteProgress is called concurrently with the present activity.
@@ -41,6 +43,8 @@ type Result struct {
 	Findings Findings
 	// Placements is the whole answer to Request.Place.
 	Placements api.Placements
+	// Source answers further questions from what was read, and sends no request to the cluster.
+	Source api.Source
 }
 
 // Findings are particular to an assessment.
@@ -52,6 +56,8 @@ type Findings struct {
 	Containers int             `json:"containers"`
 	Immobile   []ImmobileGuest `json:"cannot_migrate"`
 	Unknowns   []Unknown       `json:"unknowns"`
+	// HasPressure is true if a report has found pressure figures. Without them, incidents are unknown.
+	HasPressure bool `json:"has_pressure,omitempty"`
 	// Hosts includes those that could not be read.
 	Hosts []string `json:"hosts"`
 	// FullStorages are nearly full, and hold no disks of guests. The capacity has the others.
@@ -98,4 +104,15 @@ const (
 	SubjectHistory   Subject = "history"
 	SubjectGrowth    Subject = "growth"
 	SubjectSizes     Subject = "sizes"
+	SubjectPressure  Subject = "pressure"
 )
+
+// FindUnknown returns the text about a subject, or "".
+func (f *Findings) FindUnknown(subject Subject) string {
+	for _, u := range f.Unknowns {
+		if u.Subject == subject {
+			return u.Text
+		}
+	}
+	return ""
+}

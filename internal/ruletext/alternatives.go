@@ -54,3 +54,8 @@ func (l *Line) addAlternative(r api.CheckedRule) {
 		l.Origin = strings.TrimPrefix(l.Origin+", "+r.Origin, ", ")
 	}
 }
+
+// BindsVM says whether a rule names the VM with a UUID and a name. r may be nil.
+func BindsVM(r *api.Rule, id, name string) bool {
+	return r != nil && rulekind.Find(r.Kind).Subject == rulekind.VMs && (strings.EqualFold(r.Value, id) || strings.EqualFold(r.Value, name))
+}

@@ -35,6 +35,7 @@ func JudgeAgentlessRisks(result *agentless.Result, withReport bool) api.Verdict 
 	}
 
 	a := result.Report.Assessment
+	r.addIncidents(a.Incidents)
 	r.addSaturation(a.Balance)
 	r.addGrowingGuest(a)
 	if len(found.Hosts) > 1 && len(found.Immobile) > 0 {

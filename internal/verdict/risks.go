@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/names"
-	"headroom/internal/measure"
 	"headroom/internal/plural"
 	"headroom/internal/storagetext"
 )
@@ -168,7 +166,11 @@ func (r *risks) addRunway(runway *api.Runway) {
 
 func (r *risks) addHistory(report *api.ClusterReport) {
 	a := cmp.Or(report.Assessment, &api.Assessment{})
-	r.addIncidents(report, a)
+	r.addIncidents(a.Incidents)
+	if report.Health.State == "" { // the answering agent is of an earlier release
+		r.addIncidents(listRecentWaits(a, report.At))
+	}
+
 	if slowed := ListSlowed(a); len(slowed) > 0 {
 		r.add(api.CauseGuestsSlowed, slowed[0].Name, "%s lost time to contention, %s most.", plural.Count(len(slowed), "guest"), slowed[0].Name)
 	}
@@ -205,46 +207,6 @@ func ListSlowed(a *api.Assessment) []api.Consumer {
 	return slices.DeleteFunc(slices.Clone(slowed), func(c api.Consumer) bool {
 		return c.LossMeasuredS > 0 && c.LossMeasuredS < leastLossTime.Seconds()
 	})
-}
-
-// addIncidents names the worst one. Of an earlier release, only the worst CPU wait of the whole period is known.
-func (r *risks) addIncidents(report *api.ClusterReport, a *api.Assessment) {
-	incidents := a.Incidents
-	if report.Health.State == "" && len(incidents) == 0 {
-		incidents = listRecentWaits(a, report.At)
-	}
-	if len(incidents) == 0 {
-		return
-	}
-
-	worst := incidents[0]
-	resource := api.RunwayTrend{Resource: worst.Resource}.Name()
-	text := fmt.Sprintf("%s on %s lost %s of its time to %s contention", worst.Name, worst.Host, measure.Percent(worst.Share), resource)
-	if worst.LastedS > 0 {
-		text += " for " + plural.Count(int(worst.LastedS/60+0.5), "minute")
-	}
-	text += "."
-
-	var others []string
-	for _, incident := range incidents[1:] {
-		others = append(others, incident.Name)
-	}
-	if len(others) > 0 {
-		text += " Also slowed in the last week: " + names.ListFew(others) + "."
-	}
-	*r = append(*r, api.VerdictCause{Code: api.CauseIncident, Host: worst.Host, Subject: worst.Name, At: worst.From, Text: text})
-}
-
-func listRecentWaits(a *api.Assessment, now time.Time) (incidents []api.GuestIncident) {
-	const leastWait = 60 // core-seconds
-	waited, _, _ := a.ListGuests()
-	for _, c := range waited {
-		if c.WorstAt != nil && now.Sub(*c.WorstAt) < api.IncidentAge && c.WaitCS >= leastWait {
-			incidents = append(incidents, api.GuestIncident{VM: c.ID, Name: c.Name, Host: strings.Join(c.Hosts, " or "),
-				From: *c.WorstAt, Share: c.WorstWaitShare, Resource: api.ResourceCPU})
-		}
-	}
-	return incidents
 }
 
 func (r *risks) addGrowingGuest(a *api.Assessment) {

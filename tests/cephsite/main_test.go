@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"headroom/tests/internal/executable"
+	"headroom/tests/executable"
 	"headroom/tests/lab/ceph"
 	"headroom/tests/require"
 )

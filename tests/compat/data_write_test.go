@@ -16,9 +16,9 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
+	"headroom/internal/simcluster"
 	"headroom/mesh/operator"
 	"headroom/planner/negotiate"
-	"headroom/tests/simcluster"
 )
 
 // siteSettings let the agents that write the data decide within seconds.

@@ -10,8 +10,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/platform"
+	"headroom/internal/ports"
 	"headroom/mesh/operator"
-	"headroom/tests/ports"
 	"headroom/tests/require"
 )
 

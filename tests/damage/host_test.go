@@ -13,8 +13,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/internal/simcluster"
 	"headroom/planner"
-	"headroom/tests/simcluster"
 )
 
 // settings let an agent accept VMs within seconds.

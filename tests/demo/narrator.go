@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"headroom/agent/api"
-	"headroom/tests/internal/story"
+	"headroom/internal/story"
 )
 
 // noticeableLoss is in core-seconds.

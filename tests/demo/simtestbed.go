@@ -8,8 +8,8 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/internal/simcluster"
 	"headroom/tests/lab/demand"
-	"headroom/tests/simcluster"
 )
 
 // simTestbed has simulated hosts and VMs, in this process. The agents are real.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"headroom/tests/cluster"
-	"headroom/tests/internal/executable"
+	"headroom/tests/executable"
 	"headroom/tests/lab"
 	"headroom/tests/require"
 )

@@ -21,11 +21,11 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor"
+	"headroom/internal/simcluster"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 	"headroom/predict"
-	"headroom/tests/simcluster"
 )
 
 // The VMs of the cluster. The first runs on the attacked host, the second on the other one.

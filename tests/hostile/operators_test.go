@@ -20,8 +20,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/internal/simcluster"
 	"headroom/mesh"
-	"headroom/tests/simcluster"
 )
 
 // commands are requests that would change something on the attacked host.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/tests/internal/executable"
+	"headroom/tests/executable"
 )
 
 //go:embed systemctl.sh

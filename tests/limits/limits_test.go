@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"headroom/agent/config"
-	"headroom/tests/internal/executable"
+	"headroom/internal/simcluster"
+	"headroom/tests/executable"
 	"headroom/tests/require"
-	"headroom/tests/simcluster"
 )
 
 // Caps on the memory of the process. The large one is for limits that allow hundreds of megabytes.

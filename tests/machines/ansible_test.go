@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"headroom/tests/internal/executable"
+	"headroom/tests/executable"
 	"headroom/tests/machines"
 	"headroom/tests/require"
 )

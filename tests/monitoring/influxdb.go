@@ -16,7 +16,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/influxdb"
 
-	"headroom/tests/ports"
+	"headroom/internal/ports"
 )
 
 // influxServer is an InfluxDB 1 that keeps its data between starts.

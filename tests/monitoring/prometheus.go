@@ -21,7 +21,7 @@ import (
 	"strings"
 	"syscall"
 
-	"headroom/tests/ports"
+	"headroom/internal/ports"
 )
 
 // errUnavailable is the HTTP status 503.

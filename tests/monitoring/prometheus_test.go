@@ -16,8 +16,8 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/internal/hostmodel"
+	"headroom/internal/simcluster"
 	"headroom/tests/require"
-	"headroom/tests/simcluster"
 )
 
 const (

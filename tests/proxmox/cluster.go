@@ -95,8 +95,9 @@ type state struct {
 	// hasCoarseMonth is true of pve-cluster 9.0.3 to 9.0.6.
 	hasCoarseMonth bool
 	// rrdAge limits the rows of the RRD; 0: nothing does.
-	rrdAge time.Duration
-	rrdGap rrdGap
+	rrdAge   time.Duration
+	rrdGap   rrdGap
+	overload overload
 	// monthlyGrowth is the share by which the CPU load has risen in each month.
 	monthlyGrowth float64
 	hasQDevice    bool

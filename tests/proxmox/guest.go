@@ -57,6 +57,8 @@ type guest struct {
 	// The RRD varies by dailySwing of that mean, has peakCPU as its maximum, and is empty before createdAt.
 	dailySwing, peakCPU float64
 	createdAt           time.Time
+	// ownPressure is the CPU pressure that it has at any time, in percent.
+	ownPressure float64
 	// hasPredecessor means that an equal guest ran on its node until then.
 	hasPredecessor bool
 	uptime         time.Duration

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"headroom/tests/internal/executable"
+	"headroom/tests/executable"
 	"headroom/tests/lab"
 	"headroom/tests/require"
 )

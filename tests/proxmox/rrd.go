@@ -116,8 +116,7 @@ func (c *Cluster) getRRD(r *request) (any, error) {
 	g, wantsPeaks := r.guest, r.FormValue("cf") == "MAX"
 	constant := fmt.Sprintf(`,"maxcpu":%d,"maxmem":%d,"netin":1000.5,"netout":20,"diskread":0,"diskwrite":4096,"disk":0,"maxdisk":34359738368`,
 		g.cores, g.memoryMiB<<20)
-	newColumns := `,"pressurecpusome":0.0128333333333333,"pressurecpufull":0,"pressureiosome":0.00416666666666667,"pressureiofull":0,` +
-		`"pressurememorysome":0,"pressurememoryfull":0`
+	newColumns := ""
 	if !g.isContainer {
 		newColumns += fmt.Sprint(`,"memhost":`, (g.usedMiB-g.mergedMiB)<<20)
 	}
@@ -125,14 +124,14 @@ func (c *Cluster) getRRD(r *request) (any, error) {
 		if g.meanCPU == 0 || to < g.createdAt.Unix() && !g.reusesID {
 			return text
 		}
-		cpu := g.averageCPU(from, to) * c.findPastShare(to)
+		cpu := c.findCPU(g, from, to) * c.findPastShare(to)
 		if wantsPeaks {
 			cpu = max(cpu, g.peakCPU)
 		}
 
 		used := g.findReportedMiB(to) << 20
 		if c.hasNewColumns(r, g.findNodeAt(to), to) {
-			text = append(text, newColumns...)
+			text = append(c.appendPressure(text, g, from, to), newColumns...)
 		} else if g.config["balloon"] == 0 {
 			used = used * 9 / 10 // as in addMemoryUse
 		}
@@ -151,7 +150,7 @@ func (c *Cluster) getNodeRRD(r *request) (any, error) {
 		cores, usedMiB := 0.0, judge.OwnMiB+h.zfsCacheMiB
 		for _, g := range guests {
 			if g.findNodeAt(to) == node && (to >= g.createdAt.Unix() || g.hasPredecessor) {
-				cores += g.averageCPU(from, to) * float64(g.cores)
+				cores += c.findCPU(g, from, to) * float64(g.cores)
 				usedMiB += g.usedMiB - g.mergedMiB
 			}
 		}

@@ -28,6 +28,8 @@ type Standalone struct {
 	HasLatency bool
 	// Replicated is how many of the last guests are under HA on local ZFS, with a replica on only the next node.
 	Replicated int
+	// HasOverload lets the VM "batch" slow the other guests of pve1 for two hours, two days ago.
+	HasOverload bool
 }
 
 // Serve answers on a free port of 127.0.0.1, and writes the files token and pve-root-ca.pem to a directory.
@@ -82,6 +84,9 @@ func (s Standalone) buildCluster() *Cluster {
 		} else {
 			c.guests[g.vmid] = g
 		}
+	}
+	if s.HasOverload {
+		c.addOverload()
 	}
 	return c
 }

@@ -18,6 +18,12 @@ func (h *Host) AskTimeline(vm string, from time.Time) api.Timeline {
 	return Ask[api.Timeline](h, "GET /history/vms/"+vm+encodePeriod(from, time.Now()), nil)
 }
 
+// AskIncidents asks for those of a VM, or with "" of the cluster.
+func (h *Host) AskIncidents(vm string, from, to time.Time) api.IncidentList {
+	h.site.T.Helper()
+	return Ask[api.IncidentList](h, "GET /history/incidents"+encodePeriod(from, to)+"&vm="+vm, nil)
+}
+
 func encodePeriod(from, to time.Time) string {
 	return "?from=" + from.UTC().Format(time.RFC3339) + "&to=" + to.UTC().Format(time.RFC3339)
 }

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"headroom/tests/internal/executable"
+	"headroom/tests/executable"
 	"headroom/tests/lab"
 	"headroom/tests/require"
 )

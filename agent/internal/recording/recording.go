@@ -23,6 +23,15 @@ type Cluster struct {
 	Unknowns      []agentless.Unknown
 	FullStorages  []agentless.FullStorage
 	Year          levels.Year
+	Pressure      Pressure
+	// Disconnect keeps the driver from sending further requests.
+	Disconnect func()
+}
+
+// Pressure says since when, and in which steps, the statistics show stalled guests. It is zero if they do not.
+type Pressure struct {
+	Since time.Time
+	Step  time.Duration
 }
 
 // Host is an agent's HostReader, Store and Journal. Call SetHistory once it is filled.
@@ -57,6 +66,8 @@ type Guest struct {
 	// These only decide on its size. Received and Sent are in bytes a second.
 	PeakBusy                Series[Threads]
 	PeakMiB, Received, Sent Series[float64]
+	// These are the shares of its time in which it was stalled because its host was full.
+	CPUPressure, MemoryPressure Series[float64]
 }
 
 // Pool is a storage pool with its earlier figures, in bytes.

@@ -65,6 +65,10 @@ func (h *Host) findSeries(k history.Key, from time.Time) (means, peaks Series[fl
 		means = g.Cores.chooseSeries(from)
 	case k.Signal == history.CPUUsed:
 		means, peaks = g.Busy.chooseSeries(from), Series[float64](g.PeakBusy)
+	case k.Signal == history.LostCPU:
+		means = g.CPUPressure
+	case k.Signal == history.LostMemory:
+		means = g.MemoryPressure
 	case k.Signal == history.NetRx:
 		means = g.Received
 	case k.Signal == history.NetTx:

@@ -26,6 +26,11 @@ type askBody struct {
 	DecisionLink string
 	Back         string
 	Preview      *drainPreview
+	Auto         *autoPreview
+	// RuleChange replaces the form where headroom cannot change rules.
+	RuleChange *ruleChange
+	// Path is where the form is sent.
+	Path string
 }
 
 // choice is an option of a form.
@@ -117,7 +122,7 @@ func (s *Server) showQuestion(r *http.Request) (page, error) {
 // failed, if it was given already.
 func (s *Server) newQuestion(r *http.Request, p *pendingAction, problem error) (page, error) {
 	body := askBody{Question: p.action.Question(p.args), Action: p.action, Arguments: p.args, RuleKinds: ruleKinds, RuleLevels: ruleLevels,
-		Back: p.findNextPage()}
+		Back: p.findNextPage(), Path: "/do/" + string(p.name)}
 	if problem != nil {
 		body.Problem = problem.Error()
 	}
@@ -126,6 +131,15 @@ func (s *Server) newQuestion(r *http.Request, p *pendingAction, problem error) (
 	}
 	if p.name == actions.Drain {
 		body.Preview = previewDrain(r.Context(), p.client, p.args)
+	}
+	if p.name == actions.SetMode && p.args.What == "auto" {
+		body.Auto = s.previewAuto(r.Context())
+	}
+	if (p.name == actions.AddRule || p.name == actions.RemoveRule) && p.args.Rule.Kind != "" {
+		change, _ := s.findRuleChange(r.Context(), p.name, p.args) // the action itself reports what is wrong
+		if change != nil && change.IsRequired {
+			body.RuleChange, body.Problem = change, ""
+		}
 	}
 	if p.action.IsAnswer {
 		d, err := p.client.Decision(r.Context(), p.args.What)
@@ -165,6 +179,7 @@ func (s *Server) runAction(w http.ResponseWriter, r *http.Request) {
 	s.capacity.forget()
 	s.plans.forgetPlan()
 	s.drains.forget()
+	s.recent.rules.forget()
 	s.shown.forget()
 	http.Redirect(w, r, p.findNextPage(), http.StatusSeeOther)
 }

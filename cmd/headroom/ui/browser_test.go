@@ -8,9 +8,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"headroom/internal/simcluster"
 	"headroom/tests/chromium"
 	"headroom/tests/require"
-	"headroom/tests/simcluster"
 )
 
 // startBrowser starts Chromium.

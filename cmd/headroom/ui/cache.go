@@ -76,27 +76,28 @@ func (c *cache[K, V]) forget() {
 	clear(c.entries)
 }
 
-// loadCluster returns the cluster with the history of the front page, so that all pages share one request.
+// loadCluster returns the hosts in natural order. All pages share one request.
 func (s *Server) loadCluster(ctx context.Context) (*api.Cluster, error) {
-	return s.loadClusterWithHistory(ctx, chooseDefaultSpan(s.foreseesDay.Load()).Back)
-}
-
-// loadClusterWithHistory returns the hosts in natural order.
-func (s *Server) loadClusterWithHistory(ctx context.Context, back time.Duration) (*api.Cluster, error) {
-	return s.clusters.get(ctx, back, func(ctx context.Context) (*api.Cluster, error) {
-		c, err := s.opts.Client.Cluster(ctx, back)
+	return s.clusters.get(ctx, struct{}{}, func(ctx context.Context) (*api.Cluster, error) {
+		c, err := s.opts.Client.Cluster(ctx, 0)
 		if err != nil {
 			return nil, err
 		}
 		slices.SortStableFunc(c.Hosts, func(a, b api.ClusterHost) int { return natural.Compare(a.Name, b.Name) })
-		s.foreseesDay.Store(foreseesDay(&c))
 		return &c, nil
 	})
+}
+
+// pageKey keeps a page that may lack its slower parts apart from the whole one.
+type pageKey struct {
+	address      string
+	isNavigation bool
 }
 
 // sharePage lets all browsers that show an address share its requests to the agents.
 func (s *Server) sharePage(show pageFunc) pageFunc {
 	return func(r *http.Request) (page, error) {
-		return s.shown.get(r.Context(), r.URL.RequestURI(), func(ctx context.Context) (page, error) { return show(r.WithContext(ctx)) })
+		key := pageKey{r.URL.RequestURI(), isNavigation(r)}
+		return s.shown.get(r.Context(), key, func(ctx context.Context) (page, error) { return show(r.WithContext(ctx)) })
 	}
 }

@@ -36,6 +36,8 @@ type capacityBody struct {
 	Plan       *api.DrainPlan
 	// These say why a question has no answer.
 	PlaceProblem, PlanProblem, ScenarioProblem string
+
+	isAssessed bool
 }
 
 // reservationLine is a reservation with its buttons.
@@ -67,7 +69,8 @@ func (s *Server) showCapacity(r *http.Request) (page, error) {
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
 	if time.Since(kept.at) > capacityPageTime || form.Encode() != kept.body.Form.Encode() {
-		body := capacityBody{Host: c.AskedBy, Members: c.Hosts, Form: form, MayChange: !s.opts.ReadOnly, IdleWatts: s.opts.IdleWatts}
+		body := capacityBody{Host: c.AskedBy, Members: c.Hosts, Form: form, MayChange: !s.opts.ReadOnly, IdleWatts: s.opts.IdleWatts,
+			isAssessed: s.assessment != nil}
 		if s.opts.Client.IsRemote() {
 			body.Host, body.Hosts = form.Get("host"), actions.ListDestinations(c, "")
 		}
@@ -85,6 +88,10 @@ func (b *capacityBody) askQuestions(ctx context.Context, client *api.Client, rea
 	}
 	verdict.CompleteCapacity(&b.Capacity)
 	b.Runway = newRunwayView(&b.Capacity)
+	if b.isAssessed {
+		return nil
+	}
+
 	reservations, err := client.Reservations(ctx)
 	if err != nil {
 		return err

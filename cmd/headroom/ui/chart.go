@@ -9,14 +9,13 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
-	"headroom/internal/measure"
 )
 
-// plot maps times and cores to the coordinates of a picture.
+// plot maps times and values to the coordinates of a picture.
 type plot struct {
 	From, To                 time.Time
 	Left, Right, Top, Bottom float64
-	Most                     float64 // cores at Top
+	Most                     float64 // the value at Top
 }
 
 func (p *plot) x(t time.Time) float64 {
@@ -24,8 +23,8 @@ func (p *plot) x(t time.Time) float64 {
 	return tenth(p.Left + (p.Right-p.Left)*min(1, max(0, share)))
 }
 
-func (p *plot) y(cores float64) float64 {
-	return tenth(p.Bottom - (p.Bottom-p.Top)*min(1, max(0, cores/p.Most)))
+func (p *plot) y(value float64) float64 {
+	return tenth(p.Bottom - (p.Bottom-p.Top)*min(1, max(0, value/p.Most)))
 }
 
 // tenth rounds a coordinate, which keeps pages small.
@@ -37,26 +36,33 @@ type point struct {
 	value float64
 }
 
-// runs returns the values of a curve within the plot, cut where one is not known. Each
-// value stands in the middle of its step.
-func (p *plot) runs(c api.Curve, values []*float64) [][]point {
-	var out [][]point
-	var run []point
-	step := time.Duration(c.StepS * float64(time.Second))
-	for i, v := range values {
-		at := c.From.Add(step*time.Duration(i) + step/2)
-		if v == nil || at.Before(p.From.Add(-step)) || at.After(p.To.Add(step)) {
-			if len(run) > 0 {
-				out, run = append(out, run), nil
-			}
+// listRuns returns the outline of some steps between two times, cut where a value is not known.
+func listRuns(values api.Values, startOf func(int) time.Time, from, to time.Time) (runs [][]point) {
+	isOpen := false
+	for step, value := range values {
+		start, end := startOf(step), startOf(step+1)
+		if math.IsNaN(value) || !end.After(from) || !start.Before(to) {
+			isOpen = false
 			continue
 		}
-		run = append(run, point{at, *v})
+
+		if start.Before(from) {
+			start = from
+		}
+		if end.After(to) {
+			end = to
+		}
+
+		if !isOpen {
+			runs, isOpen = append(runs, []point{{start, value}}), true
+		}
+		run := &runs[len(runs)-1]
+		*run = append(*run, point{start.Add(end.Sub(start) / 2), value})
+		if math.IsNaN(values.At(step+1)) || end.Equal(to) {
+			*run = append(*run, point{end, value})
+		}
 	}
-	if len(run) > 0 {
-		out = append(out, run)
-	}
-	return out
+	return runs
 }
 
 // line returns the path of a line through the values.
@@ -104,53 +110,6 @@ func (p *plot) band(low, high [][]point) string {
 		b.WriteByte('Z')
 	}
 	return b.String()
-}
-
-// curves are the paths of past demand and its forecast.
-type curves struct {
-	History, HistoryLine string
-	Fan, Median          string
-	Levels               []level
-	CapY                 float64 // of the capacity line
-	plot
-}
-
-// newCurves draws what was and what is forecast. capacity is where the line stands. The
-// forecast begins where the past ends.
-func newCurves(p plot, history, next api.Curve, capacity float64, now time.Time) curves {
-	p.Most = capacity * 1.25
-	c := curves{plot: p, CapY: p.y(capacity)}
-	c.Levels = p.listLevels(capacity, measure.RoughCores)
-	known := upToNow(p.runs(history, history.Cores), history.StepS, now)
-	c.History, c.HistoryLine = p.area(known), p.line(known)
-	median, high := startNow(p.runs(next, next.Cores), now), startNow(p.runs(next, next.P90), now)
-	c.Fan, c.Median = p.band(median, high), p.line(median)
-	return c
-}
-
-// upToNow adds the last value once more, now, so that there is no gap before the forecast.
-func upToNow(runs [][]point, stepS float64, now time.Time) [][]point {
-	if n := len(runs); n > 0 {
-		last := runs[n-1][len(runs[n-1])-1]
-		if now.Sub(last.at).Seconds() < 3*stepS && now.After(last.at) {
-			runs[n-1] = append(runs[n-1], point{now, last.value})
-		}
-	}
-	return runs
-}
-
-// startNow moves the beginning of a forecast to now, so that nothing is drawn over the past.
-func startNow(runs [][]point, now time.Time) [][]point {
-	for i, run := range runs {
-		for len(run) > 1 && !run[1].at.After(now) {
-			run = run[1:]
-		}
-		if i == 0 && len(run) > 0 {
-			run[0].at = now
-		}
-		runs[i] = run
-	}
-	return runs
 }
 
 // level is a mark on the value axis.
@@ -218,31 +177,4 @@ func (p *plot) ticks(n int) []tick {
 		}
 	}
 	return out
-}
-
-// span is the time that a page shows, back and ahead.
-type span struct {
-	Name        string // in the address
-	Text        string
-	Back, Ahead time.Duration
-	Day         bool // the forecast of the next day is shown, not that of the next minutes
-}
-
-var (
-	spanMinutes = span{Name: "minutes", Text: "minutes", Back: 12 * time.Minute, Ahead: 3 * time.Minute}
-	spanDay     = span{Name: "day", Text: "a day", Back: 8 * time.Hour, Ahead: 16 * time.Hour, Day: true}
-)
-
-// upTo returns the span with room for a forecast of the next minutes.
-func (s span) upTo(soon api.Curve) span {
-	s.Ahead = max(time.Minute, time.Duration(float64(len(soon.Cores))*soon.StepS*1.1*float64(time.Second)))
-	return s
-}
-
-// next returns the forecast that fits to the span.
-func (s span) next(soon, day api.Curve) api.Curve {
-	if s.Day {
-		return day
-	}
-	return soon
 }

@@ -3,8 +3,8 @@
 //
 // Server answers the browser. It asks the agent of this host by its socket (agent/api), or that of any
 // host with an operator's certificate, and the agent asks the other hosts. Changes on other hosts require a certificate.
-// Package clustertext provides the text, chart.go and clusterchart.go compute the charts, and the files in
-// pages draw both. actions.go confirms and runs actions, and cache.go shares answers between browsers.
+// Packages clustertext and historytext provide the text, loadchart.go computes the main chart, and the files in
+// pages draw both. actions.go confirms and runs actions, and cache.go and recent.go share answers between browsers.
 //
 // To add a page, write a method like Server.showMigrations, a template in pages, and its
 // route in Server.Handler.

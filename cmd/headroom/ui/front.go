@@ -1,17 +1,15 @@
 package ui
 
 import (
-	"cmp"
 	"net/http"
-	"slices"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/measure"
-	"headroom/internal/natural"
 )
 
 // The front page shows so many of each. Other pages have them all.
@@ -19,6 +17,8 @@ const (
 	frontProblems   = 3
 	frontVMs        = 5
 	frontCharts     = 4
+	frontIncidents  = 3
+	frontRisks      = 3
 	frontMigrations = 8
 )
 
@@ -42,30 +42,52 @@ type clusterBody struct {
 	Advising int
 	Hosts    hostTable
 
-	Span                   span
-	SpanTabs, ResourceTabs []tab
-	// Timelines replace the Charts for a resource other than CPU.
-	Timelines  *hostTimelines
-	Charts     []clusterChart
-	NoDay      bool // the next day is to be shown, and no host has forecast it yet
-	Migrations []migrationLine
-	Mode       modeSwitch
+	Incidents incidentView
+	Shortage  nextShortage
+	// Risks are about the sizes of guests.
+	Risks     []link
+	MoreRisks int
+	Gaps      []gap
+	// Assessed replaces the headline and the problems of a cluster without agents.
+	Assessed *historytext.Overview
+
+	// Load follows the headline if IsChartFirst.
+	Load         *loadView
+	IsChartFirst bool
+	Migrations   []migrationLine
+	Mode         modeSwitch
 
 	UnknownHealth string
 	Actions       []action
 }
 
 func (s *Server) showCluster(r *http.Request) (page, error) {
-	c, chosen, err := s.clusterFor(r)
+	period := s.chooseIncidentPeriod()
+	incidents, weeks, sizes := s.askIncidents("", period.back), s.askLoads(api.LoadQuery{Span: api.SpanWeek}, ""), s.askSizes()
+	c, err := s.loadCluster(r.Context())
 	if err != nil {
 		return page{}, err
 	}
-	body := newClusterBody(c, chosen, s.newReach(c), time.Now())
-	body.selectResource(r.Context(), s.opts.Client, c, r.URL.Query())
+
+	body := newClusterBody(c, s.newReach(c), s.findPresent())
+	if s.assessment != nil {
+		body.Assessed, body.Headline = new(newAssessedReport(s.assessment).Overview), clustertext.Headline{}
+	}
+	charts := s.askFrontCharts(c, &body, r.URL.Query())
+
+	ctx, cancel := limitPatience(r)
+	defer cancel()
+	body.Incidents = s.awaitIncidents(ctx, incidents, "", period, frontIncidents)
+	body.addWeeks(ctx, weeks)
+	body.addSizeRisks(ctx, sizes)
+	body.Load = charts.await(ctx, body.Incidents.list.Incidents)
+	if s.assessment == nil {
+		body.Load.addSlots(c)
+	}
 	return page{name: "cluster", Title: "Cluster", Frame: s.newFrame(c, "cluster"), Body: body}, nil
 }
 
-func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.Time) clusterBody {
+func newClusterBody(c *api.Cluster, reach actions.Reach, now time.Time) clusterBody {
 	hosts := display.DescribeHosts(c, now)
 	body := clusterBody{
 		Headline:   clustertext.NewHeadline(c, hosts, now),
@@ -74,9 +96,7 @@ func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.T
 		Wake:       offerWaking(reach, hosts),
 		Rolling:    c.Rolling,
 		Hosts:      newHostTable(hosts, clustertext.ListAlerts(c)),
-		Span:       chosen,
 		Totals:     sumCluster(c),
-		NoDay:      chosen.Day && !foreseesDay(c),
 		Migrations: listMigrationLines(c, reach, now, frontMigrations),
 		Mode:       newModeSwitch(c, reach),
 		Actions:    offerAction(reach, "Pause all migrations…", actions.Pause, actions.Arguments{}),
@@ -86,10 +106,6 @@ func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.T
 	}
 	body.Links = newLinks(body.Headline.Choices, reach)
 	body.addFindings(c, hosts, reach)
-	charted := chooseChartedHosts(hosts)
-	for _, l := range []layout{wide, narrow} {
-		body.Charts = append(body.Charts, newClusterChart(l, charted, chosen, now))
-	}
 	return body
 }
 
@@ -162,16 +178,4 @@ func (b *clusterBody) addFindings(c *api.Cluster, hosts []display.Host, reach ac
 			b.Advising++
 		}
 	}
-}
-
-// chooseChartedHosts returns the hosts that are short or migrate, and then the busiest, in natural order.
-func chooseChartedHosts(all []display.Host) []display.Host {
-	hosts := slices.DeleteFunc(slices.Clone(all), func(h display.Host) bool { return h.Overview == nil })
-	slices.SortStableFunc(hosts, func(a, b display.Host) int {
-		return cmp.Or(cmp.Compare(max(b.Concern, display.Noted), max(a.Concern, display.Noted)),
-			cmp.Compare(b.Overview.DemandCores/b.Overview.UsableCores, a.Overview.DemandCores/a.Overview.UsableCores))
-	})
-	hosts = hosts[:min(frontCharts, len(hosts))]
-	slices.SortStableFunc(hosts, func(a, b display.Host) int { return natural.Compare(a.Name, b.Name) })
-	return hosts
 }

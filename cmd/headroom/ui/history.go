@@ -26,6 +26,8 @@ func rowLink(row historytext.Row) string {
 	switch {
 	case row.VM == "":
 		return ""
+	case row.IsIncident:
+		return incidentLink(row)
 	case !row.At.IsZero():
 		return diagnosisLink(row.VM, row.At.Add(-within), row.At.Add(within))
 	case !row.Period.From.IsZero():

@@ -26,18 +26,16 @@ type hostBody struct {
 	Drain      api.Drain
 	Reboot     *rebootcheck.Verdict // nil unless the host is drained
 	Return     historytext.Table
-	Charts     []clusterChart
-	VMs        []vmLine
+	Load       *loadView
+	VMs        vmTable
 	Migrations []migrationLine
 	Actions    []action
 	// IsOutOfReach says that other hosts can get orders from here, and this one cannot.
 	IsOutOfReach bool
-	Span         span
-	Spans        []span
 }
 
 func (s *Server) showHost(r *http.Request) (page, error) {
-	c, chosen, err := s.clusterFor(r)
+	c, err := s.loadCluster(r.Context())
 	if err != nil {
 		return page{}, err
 	}
@@ -53,19 +51,11 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		target.Host = host.ID
 	}
 	alerts := slices.DeleteFunc(clustertext.ListAlerts(c), func(p api.HealthProblem) bool { return p.HostID != host.ID })
-	body := hostBody{Host: newHostRow(host, alerts), Problems: listProblemLines(alerts, reach), Rolling: c.Rolling,
-		Span: chosen, Spans: []span{spanMinutes, spanDay}}
+	body := hostBody{Host: newHostRow(host, alerts), Problems: listProblemLines(alerts, reach), Rolling: c.Rolling}
 	body.IsOutOfReach = !s.opts.ReadOnly && !reach.Has(target.Host) && !host.IsAsleep()
 	body.Actions = offerWaking(reach, all[i:i+1])
-	for _, l := range []layout{wide, narrow} {
-		body.Charts = append(body.Charts, newClusterChart(l, all[i:i+1], chosen, now))
-	}
 	if v := host.Overview; v != nil {
-		for _, vm := range v.ListGuests() {
-			line := newVMLine(host.Name, vm)
-			line.Host = "" // all are here
-			body.VMs = append(body.VMs, line)
-		}
+		s.addHostHistory(r, &body, c)
 		body.Actions = offerMaintenance(host, reach, target)
 	}
 	if rebootcheck.IsDueFor(&host.ClusterHost) {
@@ -80,6 +70,23 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		}
 	}
 	return page{name: "host", Title: host.Name, Frame: s.newFrame(c, ""), Body: body}, nil
+}
+
+// addHostHistory adds the chart, which opens on a resource that is short, and the guests.
+func (s *Server) addHostHistory(r *http.Request, body *hostBody, c *api.Cluster) {
+	host := body.Host.Host
+	f := focus{api.ResourceCPU, s.chooseSpan(c, time.Time{})}
+	if short := host.Overview.Contention; short != nil {
+		f = focus{api.Resource(short.Resource), s.chooseSpan(c, short.At)}
+	}
+	charts := s.askHostCharts(c, f.withQuery(r.URL.Query()), r.URL.Query(), []string{host.Name}, listStandingMoves(c))
+
+	ctx, cancel := limitPatience(r)
+	defer cancel()
+	guests := slices.DeleteFunc(clustertext.ListVMs(c), func(vm clustertext.PlacedVM) bool { return vm.Host != host.Name })
+	body.VMs = s.newVMTable(ctx, guests)
+	slices.SortStableFunc(body.VMs.Lines, vmOrders[vmSortKeys[0]])
+	body.Load = charts.await(ctx, body.VMs.incidents)
 }
 
 // offerMaintenance returns the actions that suit the state of a host that has answered.

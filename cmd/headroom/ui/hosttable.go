@@ -11,8 +11,12 @@ import (
 	"headroom/internal/measure"
 )
 
-// screenRows is about how many hosts fit on a screen.
-const screenRows = 16
+const (
+	// screenRows is about how many hosts fit on a screen.
+	screenRows = 16
+	// nearLimit is the share of a limit from which a load changes its colour.
+	nearLimit = 0.85
+)
 
 // hostTable has a row for every host.
 type hostTable struct {
@@ -27,6 +31,7 @@ type hostRow struct {
 	Summary string
 	VMs     int     // without the copies of those that still run elsewhere
 	Gauges  []gauge // empty: the host has not answered
+	Strip   *strip  // nil: its weeks are not known
 }
 
 // gauge is the load of one resource.
@@ -37,6 +42,9 @@ type gauge struct {
 	IsContended        bool
 	load               float64
 }
+
+// IsNearLimit reports whether the bar changes its colour.
+func (g gauge) IsNearLimit() bool { return g.Percent >= 100*nearLimit }
 
 func newHostTable(hosts []display.Host, alerts []api.HealthProblem) (t hostTable) {
 	t.IsLong = len(hosts) > screenRows

@@ -4,19 +4,22 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/text/clustertext"
 )
 
-// locateVM finds a VM by its name or UUID. It asks all hosts only if the VM is neither on the likely one, which may be
+// locateVM finds a VM by its name, UUID or vmid. It asks all hosts only if the VM is neither on the likely one, which may be
 // empty, nor where the overview has it.
 func (s *Server) locateVM(ctx context.Context, likelyHost, name string) (host string, vm api.VM, err error) {
 	c, err := s.loadCluster(ctx)
 	if err != nil {
 		return "", vm, err
 	}
+
+	name = resolveReference(c, name)
 	isWanted := func(vm api.VM) bool { return vm.Name == name || vm.ID == name }
 	var candidates []string
 	if likelyHost != "" {
@@ -47,4 +50,20 @@ func (s *Server) locateVM(ctx context.Context, likelyHost, name string) (host st
 		}
 	}
 	return "", vm, err
+}
+
+// resolveReference returns the UUID of the guest with a vmid, unless a guest has that as its name. It returns any other word as it is.
+func resolveReference(c *api.Cluster, word string) string {
+	guests := clustertext.ListVMs(c)
+	isNamed := slices.ContainsFunc(guests, func(vm clustertext.PlacedVM) bool { return vm.Name == word })
+	i := slices.IndexFunc(guests, func(vm clustertext.PlacedVM) bool { return hasReference(&vm.OverviewVM, word) })
+	if isNamed || i < 0 {
+		return word
+	}
+	return guests[i].ID
+}
+
+// hasReference takes a vmid with or without its kind, as in "ct:200".
+func hasReference(vm *api.OverviewVM, word string) bool {
+	return word != "" && (vm.Reference == word || strings.HasSuffix(vm.Reference, ":"+word))
 }

@@ -23,13 +23,13 @@ const (
 // migrationsBody is the page of all migrations.
 type migrationsBody struct {
 	Migrations []migrationLine
-	Charts     []clusterChart
+	Charts     []laneChart
 	Older      string // the link to the next page
 	Missing    []string
 }
 
 func (s *Server) showMigrations(r *http.Request) (page, error) {
-	c, _, err := s.clusterFor(r)
+	c, err := s.loadCluster(r.Context())
 	if err != nil {
 		return page{}, err
 	}
@@ -54,7 +54,8 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
 		ahead := max(back/20, latest[0].At.Sub(now)*21/20)
 		for _, l := range []layout{wideLanes, narrowLanes} {
-			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, display.DescribeHosts(c, now)), span{Back: back, Ahead: ahead}, now))
+			period := api.Period{From: now.Add(-back), To: now.Add(ahead)}
+			body.Charts = append(body.Charts, newLaneChart(l, hostsOf(latest, display.DescribeHosts(c, now)), period, now))
 		}
 	}
 	return page{name: "migrations", Title: "Migrations", Frame: s.newFrame(c, "migrations"), Body: body}, nil

@@ -1,11 +1,14 @@
 package ui
 
 import (
+	"context"
 	"strings"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/terraform"
 )
 
 // modeSwitch shows the modes of the hosts, and offers the others to an operator.
@@ -34,4 +37,28 @@ func newModeSwitch(c *api.Cluster, reach actions.Reach) modeSwitch {
 		}
 	}
 	return modeSwitch{Text: strings.Join(parts, ", "), Links: links}
+}
+
+// autoPreview is what mode auto would do now.
+type autoPreview struct {
+	historytext.Plan
+	Cards     []stepCard
+	More      int
+	Gap       gap
+	Terraform string
+}
+
+func (s *Server) previewAuto(ctx context.Context) *autoPreview {
+	const maxCards = 10
+	preview := &autoPreview{Terraform: terraform.Hint}
+	plan, err := s.plans.loadPlan(ctx, s.opts.Client)
+	if err != nil {
+		preview.Gap = newGap("The plan", err)
+		return preview
+	}
+
+	preview.Plan, preview.Cards = historytext.DescribePlan(&plan), listStepCards(&plan)
+	preview.More = max(0, len(preview.Cards)-maxCards)
+	preview.Cards = preview.Cards[:len(preview.Cards)-preview.More]
+	return preview
 }

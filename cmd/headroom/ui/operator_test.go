@@ -15,9 +15,9 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/internal/simcluster"
 	"headroom/mesh"
 	"headroom/tests/chromium"
-	"headroom/tests/simcluster"
 )
 
 var screenshots = flag.String("screenshots", "", "folder for pictures of the operator's pages")
@@ -151,7 +151,7 @@ func TestOperatorInBrowser(t *testing.T) {
 	if err != nil || len(held.Items) != 1 || held.Items[0].Host != "hv2" || held.Items[0].MemoryMiB != 512 {
 		t.Errorf("reserved: %+v, %v", held, err)
 	}
-	tab.runAction("/hosts/hv2/vms/web1", "add-rule", map[string]string{"kind": "host", "value": "hv1"})
+	tab.do(chromedp.Navigate(base+"/rules?vm=web1&kind=host&value=hv1"), chromedp.Click("form.ask button.go"), chromedp.WaitVisible(`.notice[role="status"]`))
 	waitFor(t, "web1 asks to leave", func() bool {
 		cluster, err := c.Hosts[0].Client.Cluster(t.Context(), 0)
 		return err == nil && len(cluster.Hosts) == 2 && cluster.Hosts[1].Overview != nil && len(cluster.Hosts[1].Overview.Waiting) > 0

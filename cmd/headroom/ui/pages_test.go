@@ -17,16 +17,10 @@ func TestManyHosts(t *testing.T) {
 	c.Hosts[200].Overview.Contention = &api.Contention{At: texttest.Noon.Add(time.Hour), Probability: 0.8}
 	c.Hosts[300].Overview = nil
 	c.Hosts[400].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv401", To: "hv450", Started: texttest.Noon}}
-	body := newClusterBody(c, spanDay, actions.Reach{Own: "hv1"}, texttest.Noon)
-	var shown []string
-	for _, r := range body.Charts[0].Rows {
-		shown = append(shown, r.Name)
-	}
-	if got := strings.Join(shown, " "); got != "hv1 hv201 hv401 hv450" || len(body.Hosts.Rows) != 500 {
+	body := newClusterBody(c, actions.Reach{Own: "hv1"}, texttest.Noon)
+	shown := listChartedHosts(c, body.Headline.Resource, []string{body.Headline.Host, "hv301", "hv450"})
+	if got := strings.Join(shown, " "); got != "hv201 hv450 hv1 hv2" || len(body.Hosts.Rows) != 500 {
 		t.Errorf("charts of %s, and %d rows", got, len(body.Hosts.Rows))
-	}
-	if a := body.Charts[0].Arrows; len(a) != 1 || a[0].Kind != "running" {
-		t.Errorf("arrows: %+v", a)
 	}
 	s, _, err := New(Options{})
 	if err != nil {
@@ -53,7 +47,7 @@ func TestSleepingHostIsCalm(t *testing.T) {
 	check := func(reach actions.Reach, says string, hasButton, hasAlarm bool) {
 		t.Helper()
 		var out strings.Builder
-		if err := s.pages["cluster"].Execute(&out, page{Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, spanDay, reach, texttest.Noon)}); err != nil {
+		if err := s.pages["cluster"].Execute(&out, page{Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, reach, texttest.Noon)}); err != nil {
 			t.Fatal(err)
 		}
 		has := func(text string) bool { return strings.Contains(out.String(), text) }

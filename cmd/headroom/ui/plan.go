@@ -23,17 +23,12 @@ const planPageTime = 30 * time.Second
 // planBody is what the page of the plan shows.
 type planBody struct {
 	historytext.Plan
-	Rows     []stepRow
+	Cards    []stepCard
+	Load     *loadView
 	ApplyAll []action
 	// Progress has the steps that were last approved here.
 	Progress  historytext.Table
 	IsRunning bool
-}
-
-type stepRow struct {
-	Cells []string
-	Why   string
-	Apply []action
 }
 
 // planState has the latest plan, and the approval that this server runs.
@@ -151,23 +146,33 @@ func (s *Server) showPlan(r *http.Request) (page, error) {
 	}
 	body.Plan = historytext.DescribePlan(&plan)
 	slices.SortStableFunc(body.Hosts.Rows, func(a, b historytext.Row) int { return natural.Compare(a.Cells[0], b.Cells[0]) })
-	reach, reachesAll := s.newReach(c), true
-	for i, step := range plan.Steps {
-		row := stepRow{Cells: body.Steps.Rows[i].Cells, Why: step.Why}
-		if reach.Has(step.Move.From.Name) && step.AdviseOnly == "" {
-			row.Apply = linkToApproval("Apply…", url.Values{"plan": {plan.ID}, "vm": {step.Move.VMs[0].ID}})
-		} else {
-			reachesAll = false
-		}
-		if row.Apply == nil && step.AdviseOnly == "" {
-			row.Apply = []action{{Command: actions.PlanCommand(plan.ID, step.Move.VMs[0].Name)}}
-		}
-		body.Rows = append(body.Rows, row)
-	}
-	if reachesAll && historytext.AwaitsOperator(&plan) {
-		body.ApplyAll = linkToApproval("Apply all steps…", url.Values{"plan": {plan.ID}})
-	}
+	body.Steps.Title, body.Steps.Note = "", historytext.ScoreNote+" "+body.Steps.Note
+	body.Cards = listStepCards(&plan)
+	body.offerSteps(&plan, s.newReach(c))
+
+	ctx, cancel := limitPatience(r)
+	defer cancel()
+	body.Load = s.askPlanCharts(c, &plan, r.URL.Query()).await(ctx, nil)
 	return out, nil
+}
+
+func (b *planBody) offerSteps(plan *api.ClusterPlan, reach actions.Reach) {
+	reachesAll := true
+	for i, step := range plan.Steps {
+		isReachable := reach.Has(step.Move.From.Name) && step.AdviseOnly == ""
+		reachesAll = reachesAll && isReachable
+
+		switch {
+		case isReachable:
+			b.Cards[i].Apply = linkToApproval("Apply…", url.Values{"plan": {plan.ID}, "vm": {step.Move.VMs[0].ID}})
+		case step.AdviseOnly == "":
+			b.Cards[i].Apply = []action{{Command: actions.PlanCommand(plan.ID, step.Move.VMs[0].Name)}}
+		}
+	}
+
+	if reachesAll && historytext.AwaitsOperator(plan) {
+		b.ApplyAll = linkToApproval("Apply all steps…", url.Values{"plan": {plan.ID}})
+	}
 }
 
 func linkToApproval(text string, steps url.Values) []action {

@@ -47,8 +47,7 @@ func WriteReportWithCapacity(w io.Writer, r *api.ClusterReport, capacity *api.Ca
 
 // WriteAgentlessReport is WriteReportWithCapacity for an assessment without agents, whose type is internal.
 func WriteAgentlessReport(w io.Writer, r *agentless.Result, advice []string) error {
-	body := reportBody{Report: historytext.NewAgentlessReport(r, reportPageRows), Summary: newReportSummary(&r.Report, &r.Capacity)}
-	return writeReportFile(w, body, advice)
+	return writeReportFile(w, newAssessedReport(r), advice)
 }
 
 func writeReportFile(w io.Writer, body reportBody, advice []string) error {
@@ -74,6 +73,10 @@ func (s *Server) showReport(r *http.Request) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
+	if s.assessment != nil {
+		return page{name: "report", Title: "Report", Frame: s.newFrame(c, "report"), Body: newAssessedReport(s.assessment)}, nil
+	}
+
 	report, err := s.reports.get(r.Context(), s.opts.Client)
 	if err != nil {
 		return page{}, err

@@ -63,11 +63,7 @@ func drawRunway(t api.RunwayTrend, now time.Time, horizonDays int) runwayChart {
 		chart.Title = "Storage pool " + t.Pool
 	}
 	chart.Levels = newValueAxis(p.Most, format)
-	var daily []*float64
-	for _, value := range t.Daily {
-		daily = append(daily, api.KnownOrNil(value))
-	}
-	measured := p.runs(api.Curve{From: p.From, StepS: units.Day.Seconds()}, daily)
+	measured := listRuns(t.Daily, func(day int) time.Time { return p.From.Add(time.Duration(day) * units.Day) }, p.From, p.To)
 	chart.Area, chart.Daily = p.area(measured), p.line(measured)
 	if t.PerDay <= 0 {
 		chart.Legend = format(t.Level) + ", no clear growth"

@@ -16,11 +16,11 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/internal/agentless"
 )
 
 //go:embed pages
@@ -50,11 +50,12 @@ type Server struct {
 	sessions []string // cookies of the latest links that were used; guarded by mu
 	notice   notice   // of the last order; guarded by mu
 
-	foreseesDay atomic.Bool // as of the last answer
+	assessment *agentless.Result // nil: agents are installed
 
-	clusters cache[time.Duration, *api.Cluster] // by the length of their history
-	shown    cache[string, page]                // by address
-	drains   cache[string, api.Drain]           // by host ID
+	clusters cache[struct{}, *api.Cluster]
+	shown    cache[pageKey, page]
+	drains   cache[string, api.Drain] // by host ID
+	recent   recentAnswers
 	reports  reportCache
 	capacity capacityCache
 	plans    planState
@@ -75,30 +76,18 @@ const (
 )
 
 // New returns a Server, and the path of the first link.
-func New(o Options) (*Server, string, error) {
+func New(o Options) (*Server, string, error) { return newServer(o, nil) }
+
+func newServer(o Options, assessment *agentless.Result) (*Server, string, error) {
 	o.ReadOnly = o.ReadOnly || o.IsShared || o.Client != nil && o.Client.Operator().ReadOnly
-	s := &Server{opts: o, token: rand.Text()}
+	s := &Server{opts: o, token: rand.Text(), assessment: assessment}
 	var err error
-	s.pages, err = parsePages()
+	s.pages, err = parsePages(assessment == nil)
 	return s, linkPath(s.token), err
 }
 
 // linkPath is the path of a link that works once.
 func linkPath(token string) string { return "/open/" + token }
-
-func parsePages() (map[string]*template.Template, error) {
-	out := map[string]*template.Template{}
-	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "capacity", "ask", "error",
-		"history", "consumers", "plan", "apply", "problems"} {
-		t, err := template.New("layout.html").Funcs(templateFuncs).
-			ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/tables.html", "pages/status.html", "pages/timelines.html", "pages/"+name+".html")
-		if err != nil {
-			return nil, fmt.Errorf("page %s: %w", name, err)
-		}
-		out[name] = t
-	}
-	return out, nil
-}
 
 // Handler returns what answers the browser.
 func (s *Server) Handler() http.Handler {
@@ -106,22 +95,27 @@ func (s *Server) Handler() http.Handler {
 	showFresh := func(route string, fn pageFunc) {
 		mux.HandleFunc("GET "+route, func(w http.ResponseWriter, r *http.Request) { s.showPage(w, r, fn) })
 	}
-	show := func(route string, fn pageFunc) { showFresh(route, s.sharePage(fn)) }
+	show := func(route string, fn pageFunc) { showFresh(route, s.showSoon(s.sharePage(fn))) }
+	showHistory := func(route string, fn pageFunc) { showFresh(route, s.sharePage(fn)) } // these pages do not update themselves
 	show("/{$}", s.showCluster)
-	show("/problems", s.showProblems)
+	show("/incidents", s.showIncidents)
 	show("/vms", s.showVMs)
 	show("/vms/{vm}", s.showVM)
-	show("/migrations", s.showMigrations)
-	showFresh("/plan", s.showPlan)
+	showFresh("/plan", s.showSoon(s.showPlan))
+	show("/rules", s.showRules)
 	show("/report", s.showReport)
-	show("/history", s.showConsumers)
-	show("/history/vms/{vm}", s.showVMHistory)
-	show("/history/vms/{vm}/why", s.showDiagnosis)
-	show("/history/hosts/{host}", s.showHostHistory)
+	showHistory("/history/vms/{vm}", s.showVMHistory)
+	showHistory("/history/vms/{vm}/why", s.showDiagnosis)
+	showHistory("/history/hosts/{host}", s.showHostHistory)
+	showHistory("/history", s.showConsumers)
 	show("/room", s.showCapacity)
 	show("/hosts/{host}", s.showHost)
 	show("/hosts/{host}/vms/{vm}", s.showVM)
-	show("/hosts/{host}/decisions/{id}", s.showDecision)
+	if s.assessment == nil {
+		show("/problems", s.showProblems)
+		show("/migrations", s.showMigrations)
+		show("/hosts/{host}/decisions/{id}", s.showDecision)
+	}
 	if !s.opts.ReadOnly {
 		showFresh("/do/{action}", s.showQuestion)
 		mux.HandleFunc("POST /do/{action}", s.runAction)
@@ -136,6 +130,7 @@ func (s *Server) Handler() http.Handler {
 	outer.Handle("GET /style.css", serveFile("pages/style.css", "text/css; charset=utf-8"))
 	outer.Handle("GET /icon.svg", serveFile("pages/icon.svg", "image/svg+xml"))
 	outer.Handle("GET /live.js", serveFile("pages/live.js", "text/javascript; charset=utf-8"))
+	outer.Handle("GET /chart.js", serveFile("pages/chart.js", "text/javascript; charset=utf-8"))
 	if s.opts.IsShared {
 		outer.Handle("/", mux)
 		return setSecurityHeaders(outer)
@@ -253,11 +248,12 @@ type frame struct {
 	Operator   string // whose login or certificate is used; empty: none
 	Notice     string
 	Section    string // of the navigation
+	Platform   string // that an assessment has read; empty: agents answer
 	Now        time.Time
 }
 
 func (s *Server) newFrame(c *api.Cluster, section string) frame {
-	f := frame{Cluster: c, ReadOnly: s.opts.ReadOnly, Section: section, Now: time.Now()}
+	f := frame{Cluster: c, ReadOnly: s.opts.ReadOnly, Section: section, Now: s.findPresent()}
 	if s.opts.Client != nil {
 		f.Operator = s.opts.Client.Operator().Name
 	}
@@ -266,12 +262,22 @@ func (s *Server) newFrame(c *api.Cluster, section string) frame {
 		f.VMs, f.Simulated = clustertext.CountVMs(c)
 		f.Containers = clustertext.CountContainers(c)
 	}
+	if s.assessment != nil {
+		f.Platform = s.assessment.Findings.Platform
+	}
+
+	f.Notice = s.findNotice(f.Now)
+	return f
+}
+
+// findNotice returns "" unless an action was run recently.
+func (s *Server) findNotice(now time.Time) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.notice.until.After(f.Now) {
-		f.Notice = s.notice.text
+	if s.notice.until.After(now) {
+		return s.notice.text
 	}
-	return f
+	return ""
 }
 
 func (s *Server) showPage(w http.ResponseWriter, r *http.Request, fn pageFunc) {

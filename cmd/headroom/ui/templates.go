@@ -1,8 +1,10 @@
 package ui
 
 import (
+	"fmt"
 	"html/template"
 	"regexp"
+	"slices"
 	"strings"
 
 	"headroom/cmd/headroom/internal/text/clustertext"
@@ -19,7 +21,6 @@ var templateFuncs = template.FuncMap{
 	"problem": display.DescribeProblem, "silence": display.DescribeSilence, "rolling": display.DescribeRolling,
 	"count": display.Count, "percent": measure.Percent[float64], "loss": display.Loss, "isSlowed": clustertext.IsSlowed, "scarcest": clustertext.NameScarcest,
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
-	"times":   func(n int, v float64) float64 { return float64(n) * v },
 	"rowLink": rowLink, "vmHistoryLink": vmHistoryLink, "hostHistoryLink": hostHistoryLink, "withCode": markCode,
 	"hostLink": hostLink, "decisionLink": decisionLink, "storageRows": storagetext.ListRows,
 	"millis": func(v *float64) string {
@@ -54,4 +55,22 @@ var commandPattern = regexp.MustCompile("`((?:headroom|systemctl) [^`]*)`")
 // markCode escapes a sentence, and shows the commands in it as code.
 func markCode(sentence string) template.HTML {
 	return template.HTML(commandPattern.ReplaceAllString(template.HTMLEscapeString(sentence), "<code>$1</code>"))
+}
+
+// sharedTemplates define the parts that several pages have.
+var sharedTemplates = []string{"pages/layout.html", "pages/charts.html", "pages/load.html", "pages/steps.html", "pages/tables.html",
+	"pages/status.html", "pages/timelines.html"}
+
+// parsePages returns the template of each page. Without agents, they offer no command that needs any.
+func parsePages(hasAgents bool) (map[string]*template.Template, error) {
+	out := map[string]*template.Template{}
+	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "capacity", "ask", "error",
+		"history", "consumers", "plan", "apply", "problems", "incidents", "rules", "pending"} {
+		t := template.New("layout.html").Funcs(templateFuncs).Funcs(template.FuncMap{"hasAgents": func() bool { return hasAgents }})
+		if _, err := t.ParseFS(files, append(slices.Clone(sharedTemplates), "pages/"+name+".html")...); err != nil {
+			return nil, fmt.Errorf("page %s: %w", name, err)
+		}
+		out[name] = t
+	}
+	return out, nil
 }

@@ -15,7 +15,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/cmd/headroom/ui"
-	"headroom/tests/simcluster"
+	"headroom/internal/simcluster"
 )
 
 // startCluster runs two simulated hosts whose agents know their VMs' demand. The first
@@ -149,11 +149,11 @@ func TestPages(t *testing.T) {
 		"/history/vms/wiki1?last=90d": {"History of wiki1", "CPU wait (cores)", "/why?from="},
 		"/hosts/hv1":                  {"Drain…", "Cordon…", "db1"},
 		"/hosts/hv2":                  {"To make changes on hv2, log in there", "headroom drain --on hv2", "wiki1"},
-		"/hosts/hv1/vms/web1":         {"2 virtual CPUs", "Move it", "Latest decision"},
-		"/hosts/hv2/vms/wiki1":        {"2 virtual CPUs", "on <a href=\"/hosts/hv2\""},
+		"/hosts/hv1/vms/web1":         {"2 vCPUs", "Move it", "Latest decision"},
+		"/hosts/hv2/vms/wiki1":        {"2 vCPUs", "on <a href=\"/hosts/hv2\""},
 		"/hosts/hv1/vms/wiki1":        {"on <a href=\"/hosts/hv2\""},
 		"/vms/wiki1":                  {"on <a href=\"/hosts/hv2\""},
-		"/?resource=memory":           {"hv2: Memory", "of 16 usable cores"},
+		"/?resource=memory":           {"Memory demand and forecast", "of 16 usable cores"},
 		"/do/drain":                   {"Move all VMs away from hv1?", "of 4 VMs would leave", "cache1"},
 		"/do/migrate?what=web1":       {"Move web1 away from hv1 now?", "<option>hv2"},
 		"/hosts/hv2/decisions/" + list.Hosts[1].Overview.Decision.ID: {"hv2 decided this"},

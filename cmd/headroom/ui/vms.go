@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/incidenttext"
 	"headroom/internal/natural"
 )
 
@@ -20,6 +22,58 @@ type vmLine struct {
 	api.OverviewVM
 	Host, Link string
 	Share      float64 // of its virtual CPUs that it needs, in percent
+	// Slowed is what it has lost in recent incidents.
+	Slowed api.SlowedGuest
+	Labels []historytext.SizeFinding
+}
+
+// SlowTime is for how long it was slowed.
+func (l vmLine) SlowTime() string { return incidenttext.DescribeTime(l.Slowed.SlowS) }
+
+// vmTable is a list of VMs with what their history shows.
+type vmTable struct {
+	Lines     []vmLine
+	Period    string
+	ShowsHost bool
+	Gaps      []gap
+	incidents []api.ClusterIncident
+}
+
+func (s *Server) newVMTable(ctx context.Context, guests []clustertext.PlacedVM) vmTable {
+	period := s.chooseIncidentPeriod()
+	incidents, sizes := s.askIncidents("", period.back), s.askSizes()
+	list, errIncidents := incidents.await(ctx)
+	labels, withoutSizes := awaitSizes(ctx, sizes)
+	t := vmTable{Period: period.Text, incidents: list.Incidents, Gaps: []gap{newGap("The list of incidents", errIncidents), withoutSizes}}
+
+	slowed := map[string]api.SlowedGuest{}
+	for _, guest := range list.Guests {
+		slowed[guest.VM] = guest
+	}
+	caused := countCaused(list.Incidents)
+
+	for _, vm := range guests {
+		line := newVMLine(vm.Host, vm.OverviewVM)
+		line.Slowed, line.Labels = slowed[vm.ID], labels[vm.ID]
+		if caused[vm.ID] > 0 {
+			text := "It caused " + display.Count(caused[vm.ID], "incident") + "."
+			line.Labels = append(line.Labels, historytext.SizeFinding{Label: "slowed others", Text: text})
+		}
+		t.Lines = append(t.Lines, line)
+	}
+	return t
+}
+
+// compareWorst puts first the VMs that are slowed now, then those that lost most in incidents, and then those with findings.
+func compareWorst(a, b vmLine) int {
+	findPresentLoss := func(l vmLine) float64 {
+		if clustertext.IsSlowed(l.Loss) {
+			return l.Loss.Total
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(findPresentLoss(b), findPresentLoss(a)), cmp.Compare(b.Slowed.LostS, a.Slowed.LostS),
+		cmp.Compare(len(b.Labels), len(a.Labels)), cmp.Compare(b.Share, a.Share))
 }
 
 func newVMLine(host string, vm api.OverviewVM) vmLine {
@@ -29,7 +83,7 @@ func newVMLine(host string, vm api.OverviewVM) vmLine {
 // vmsBody is the page of all VMs.
 type vmsBody struct {
 	Search        string
-	VMs           []vmLine
+	VMs           vmTable
 	Found         int
 	HasContainers bool
 	Sorts         []tab
@@ -39,8 +93,9 @@ type vmsBody struct {
 
 // vmOrders compare two VMs for each of vmSortKeys.
 var (
-	vmSortKeys = []string{"busy", "lost", "cpu", "wait", "memory", "name"}
+	vmSortKeys = []string{"worst", "busy", "lost", "cpu", "wait", "memory", "name"}
 	vmOrders   = map[string]func(a, b vmLine) int{
+		"worst":  compareWorst,
 		"busy":   func(a, b vmLine) int { return cmp.Compare(b.Share, a.Share) },
 		"lost":   func(a, b vmLine) int { return compareKnown(findTotalLoss(b.Loss), findTotalLoss(a.Loss)) },
 		"cpu":    func(a, b vmLine) int { return compareKnown(b.DemandCores, a.DemandCores) },
@@ -87,15 +142,23 @@ func (s *Server) showVMs(r *http.Request) (page, error) {
 	if vmOrders[key] == nil {
 		key = vmSortKeys[0]
 	}
-	body := vmsBody{Search: query.Get("search"), Sorts: listSortTabs(query, vmSortKeys, key), Missing: describeUnlisted(c)}
-	for _, vm := range clustertext.ListVMs(c) {
-		if strings.Contains(vm.Name, body.Search) || strings.Contains(vm.Host, body.Search) || vm.ID == body.Search {
-			body.VMs = append(body.VMs, newVMLine(vm.Host, vm.OverviewVM))
-		}
-	}
-	slices.SortStableFunc(body.VMs, vmOrders[key])
+	body := vmsBody{Search: strings.TrimSpace(query.Get("search")), Sorts: listSortTabs(query, vmSortKeys, key), Missing: describeUnlisted(c)}
+	guests := slices.DeleteFunc(clustertext.ListVMs(c), func(vm clustertext.PlacedVM) bool { return !matchesSearch(&vm, body.Search) })
+
+	ctx, cancel := limitPatience(r)
+	defer cancel()
+	body.VMs = s.newVMTable(ctx, guests)
+	body.VMs.ShowsHost = true
+	slices.SortStableFunc(body.VMs.Lines, vmOrders[key])
+
 	body.HasContainers = clustertext.CountContainers(c) > 0
-	body.Found = len(body.VMs)
-	body.VMs, body.Pager = cutPage(body.VMs, query)
+	body.Found = len(guests)
+	body.VMs.Lines, body.Pager = cutPage(body.VMs.Lines, query)
 	return page{name: "vms", Title: "VMs", Frame: s.newFrame(c, "vms"), Body: body}, nil
+}
+
+func matchesSearch(vm *clustertext.PlacedVM, search string) bool {
+	search = strings.ToLower(search)
+	return strings.Contains(strings.ToLower(vm.Name), search) || strings.Contains(strings.ToLower(vm.Host), search) ||
+		vm.ID == search || hasReference(&vm.OverviewVM, search)
 }

@@ -11,8 +11,8 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/vms"
+	"headroom/internal/simcluster"
 	"headroom/tests/bench/runner"
-	"headroom/tests/simcluster"
 )
 
 // realTimeFigures are those of whole agents that run in real time.

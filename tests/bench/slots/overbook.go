@@ -18,8 +18,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/internal/simcluster"
 	"headroom/planner"
-	"headroom/tests/simcluster"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/units"
-	"headroom/tests/simcluster"
+	"headroom/internal/simcluster"
 )
 
 const (

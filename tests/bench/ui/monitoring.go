@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
+	"headroom/internal/simcluster"
 	"headroom/tests/monitoring"
-	"headroom/tests/simcluster"
 )
 
 // measureMonitoring counts what promtool rejects of the agents' metrics, and the points that a

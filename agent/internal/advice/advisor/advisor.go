@@ -91,11 +91,10 @@ func (a *Advisor) ComputePlan(ctx context.Context) (api.ClusterPlan, error) {
 	recalling.Go(func() { standing = a.recallPlan(ctx, "") })
 	replies := a.gatherSnapshots(ctx, append(a.opts.Hosts.ListPeers(), a.opts.Hosts.Self()))
 	recalling.Wait()
-	result, err := a.previewPlan(ctx, replies, standing.Migrations)
+	plan, err := a.previewPlan(ctx, replies, standing.Migrations)
 	if err != nil {
 		return api.ClusterPlan{}, fmt.Errorf("%w: compute the plan: %w", api.ErrConflict, err)
 	}
-	plan := describePlan(&result, replies)
 	isPartial := plan.IsTruncated || slices.ContainsFunc(replies, func(r snapshotReply) bool { return r.Missing != nil && r.Host.CanAnswer() })
 	a.known.addPlan(knownPlan{Migrations: plan.ListMoves(), Layout: layout, IsPartial: isPartial, steps: plan.Steps})
 	return plan, nil
@@ -106,7 +105,7 @@ type (
 	snapshotReplies = hosts.Replies[*clusterplan.Snapshot]
 )
 
-func (a *Advisor) previewPlan(ctx context.Context, replies snapshotReplies, standing []api.PlanMove) (plan clusterplan.Plan, err error) {
+func (a *Advisor) previewPlan(ctx context.Context, replies snapshotReplies, standing []api.PlanMove) (plan api.ClusterPlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
 	defer func() { // the planner runs on the data of other hosts, which must not be able to stop this agent
@@ -125,8 +124,11 @@ func (a *Advisor) previewPlan(ctx context.Context, replies snapshotReplies, stan
 	for _, m := range standing {
 		in.Standing = append(in.Standing, toPlannedMigration(m))
 	}
-	plan = clusterplan.Compute(in)
-	return plan, cmp.Or(errCheck, ctx.Err())
+	result := clusterplan.Compute(in)
+	if err := cmp.Or(errCheck, ctx.Err()); err != nil {
+		return plan, err
+	}
+	return describePlan(&result, replies), nil
 }
 
 // loadCheck gathers the capacity reports. Agents that are too old for a snapshot still count for N+1.

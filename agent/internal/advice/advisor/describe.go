@@ -25,6 +25,7 @@ func describePlan(result *clusterplan.Plan, replies snapshotReplies) api.Cluster
 	for i := range result.Steps {
 		step := describeStep(&result.Steps[i], result.After)
 		step.QuietUntil = findQuietEnd(plan.At, &result.Steps[i], periods)
+		step.Relief = findRelief(plan.At, &result.Steps[i])
 		plan.Steps = append(plan.Steps, step)
 	}
 	plan.ID = api.PlanID(plan.ListMoves())
@@ -42,8 +43,12 @@ func describePlan(result *clusterplan.Plan, replies snapshotReplies) api.Cluster
 		if kept := s.Host.DescribeKeptMemory(plan.At); note == "" && kept != "" {
 			note = s.Host.Name + " " + kept
 		}
-		plan.Hosts = append(plan.Hosts, api.PlannedHost{Name: s.Host.Name, Note: hostcall.CleanText(note, hostcall.MaxText),
-			Before: describeLoad(&s.Host), After: describeLoad(result.After[s.Host.ID])})
+		host := api.PlannedHost{Name: s.Host.Name, Note: hostcall.CleanText(note, hostcall.MaxText),
+			Before: describeLoad(&s.Host), After: describeLoad(result.After[s.Host.ID])}
+		if s.Host.Complete {
+			host.Peaks = comparePeaks(&plan, &s.Host, result.After[s.Host.ID])
+		}
+		plan.Hosts = append(plan.Hosts, host)
 	}
 	slices.SortFunc(plan.Hosts, func(a, b api.PlannedHost) int { return natural.Compare(a.Name, b.Name) })
 	return plan

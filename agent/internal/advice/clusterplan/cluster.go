@@ -39,6 +39,7 @@ func (c cluster) withStep(now time.Time, decided *planner.Conclusion) cluster {
 	d := &decided.Decision
 	source, destination := c.hosts[d.Host].Snapshot, c.hosts[d.To].Snapshot
 	step := Step{Decision: *d, Migration: Migration{VM: d.VM, From: d.Host, To: d.To, Cause: d.Cause, CopiesDisks: d.CopiesDisks, Repair: d.Repair}}
+	step.Source = &c.hosts[d.Host].Host
 	if d.Cause == planner.CauseMakeRoom {
 		step.ForVM, step.ForHost = d.Need.MakesRoomFor, d.Need.SwapsWith
 	}

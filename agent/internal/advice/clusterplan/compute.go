@@ -45,6 +45,8 @@ type Step struct {
 	// VMs has the VM and the rest of its affinity group, and Copies the prediction for each.
 	VMs    []planner.VM
 	Copies []planner.Cost
+	// Source is that host before the step.
+	Source *planner.Host
 }
 
 // Input is what a plan is computed from.

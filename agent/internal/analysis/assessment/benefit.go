@@ -149,6 +149,7 @@ func CompareWithoutHeadroom(a *api.Assessment, g usage.Grid, hosts []Host, displ
 	a.Balance = []api.HostBalance{}
 	if len(displaced) > 0 {
 		a.Benefit = &api.Benefit{SavedTime: sumAddedLoss(hosts, displaced, 1)}
+		a.Benefit.Overloads.With, a.Benefit.Overloads.Without = countOverloads(g, hosts, displaced)
 	}
 	for i := range hosts {
 		h := &hosts[i]

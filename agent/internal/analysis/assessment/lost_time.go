@@ -130,19 +130,24 @@ type placementChange struct {
 	leaving, arriving []Displaced
 }
 
+func newPlacementChange(h *Host, displaced map[Displacement]Displaced) placementChange {
+	e := placementChange{Host: h}
+	for names, d := range displaced {
+		switch {
+		case len(d.Resources) == 0:
+		case h.Name == names.Home:
+			e.arriving = append(e.arriving, d)
+		case h.Name == names.Actual:
+			e.leaving = append(e.leaving, d)
+		}
+	}
+	return e
+}
+
 // sumAddedLoss returns how much more time the VMs would have lost if the displaced ones had been at home, times a sign.
 func sumAddedLoss(hosts []Host, displaced map[Displacement]Displaced, sign float64) (sum api.SavedTime) {
 	for i := range hosts {
-		e := placementChange{Host: &hosts[i]}
-		for names, d := range displaced {
-			switch {
-			case len(d.Resources) == 0:
-			case e.Name == names.Home:
-				e.arriving = append(e.arriving, d)
-			case e.Name == names.Actual:
-				e.leaving = append(e.leaving, d)
-			}
-		}
+		e := newPlacementChange(&hosts[i], displaced)
 		sum.Memory += sign * e.sumAddedLoss(memorySource)
 		sum.Disk += sign * e.sumAddedLoss(diskSource)
 		sum.Network += sign * e.sumAddedLoss(networkSource)

@@ -30,6 +30,7 @@ func FindPlannedStays(plan *api.ClusterPlan, g usage.Grid) map[Displacement][]St
 // CompareWithPlan compares the contention of the period with that of the placement after a plan.
 func CompareWithPlan(g usage.Grid, hosts []Host, displaced map[Displacement]Displaced) *api.Benefit {
 	benefit := &api.Benefit{SavedTime: sumAddedLoss(hosts, displaced, -1), AvoidableCS: sumAvoidableWait(g, hosts, displaced)}
+	benefit.Overloads.Without, benefit.Overloads.With = countOverloads(g, hosts, displaced)
 	for i := range hosts {
 		h := &hosts[i]
 		planned, _ := h.moveHome(g, displaced)

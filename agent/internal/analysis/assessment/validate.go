@@ -9,11 +9,11 @@ import (
 
 // Validate checks the capacity that another host has sent.
 func (h Host) Validate() error {
-	return checkAmounts(h.Cores, h.MemoryMiB, h.Overcommit, h.AllocatedMiB, h.UnneededMiB)
+	return CheckAmounts(h.Cores, h.MemoryMiB, h.Overcommit, h.AllocatedMiB, h.UnneededMiB)
 }
 
 // Validate checks the demand that another host has sent.
-func (d Displaced) Validate() error { return checkAmounts(d.MemoryMiB) }
+func (d Displaced) Validate() error { return CheckAmounts(d.MemoryMiB) }
 
 // ValidateAccount checks the totals that another host has sent.
 func ValidateAccount(account *usage.Account) error {
@@ -23,16 +23,16 @@ func ValidateAccount(account *usage.Account) error {
 		sums = append(sums, ofUse[:]...)
 	}
 	for _, sum := range sums {
-		if err := checkAmounts(sum.Total, sum.Seconds, sum.Peak); err != nil {
+		if err := CheckAmounts(sum.Total, sum.Seconds, sum.Peak); err != nil {
 			return err
 		}
 	}
 	size := account.Entry.LatestSize()
-	return checkAmounts(size.MemoryMiB, size.CPULimit)
+	return CheckAmounts(size.MemoryMiB, size.CPULimit)
 }
 
-// checkAmounts refuses figures whose sums or ratios could overflow.
-func checkAmounts(amounts ...float64) error {
+// CheckAmounts refuses figures whose sums or ratios could overflow.
+func CheckAmounts(amounts ...float64) error {
 	const smallest, largest = 1e-100, 1e100
 	for _, amount := range amounts {
 		if size := math.Abs(amount); size != 0 && (size < smallest || size > largest) {

@@ -34,9 +34,6 @@ type VM struct {
 	// longestS is the most CPU history that one host has, also before the period.
 	longestS    float64
 	dailyMemory api.Values
-	// incident is the worst recent one, on incidentHost.
-	incident     usage.Episode
-	incidentHost string
 	// trend is that of dailyMemory. AssessVMs sets it for a running guest.
 	trend growth.Trend
 }
@@ -72,13 +69,6 @@ func (vm *VM) addAccount(host string, a *usage.Account) {
 	}
 	if a.Totals.Wait.Seconds > 0 {
 		vm.hosts = append(vm.hosts, host)
-	}
-	incident := a.Incident
-	if a.Totals.Episode.Seconds == 0 { // an earlier release
-		incident = cmp.Or(incident, a.Totals.FindEpisode())
-	}
-	if incident.IsIncident() && incident.LostS > vm.incident.LostS {
-		vm.incident, vm.incidentHost = incident, host
 	}
 	vm.totals.AddTotals(&a.Totals)
 	vm.earlier.AddUse(a.Earlier)
@@ -140,7 +130,6 @@ func AssessVMs(a *api.Assessment, guests []*VM, now time.Time) {
 		}
 	}
 	a.SlowStorages = listSlowStorages(guests)
-	a.Incidents = listIncidents(guests, now)
 	vms := slices.DeleteFunc(slices.Clone(guests), func(guest *VM) bool { return guest.IsContainer })
 	found := listFindings(vms, now)
 	a.Waited, a.Slowed, a.Growing = found.Waited, found.Slowed, found.Growing
@@ -149,18 +138,6 @@ func AssessVMs(a *api.Assessment, guests []*VM, now time.Time) {
 	if len(containers) > 0 {
 		a.Containers = listFindings(containers, now)
 	}
-}
-
-func listIncidents(guests []*VM, now time.Time) (incidents []api.GuestIncident) {
-	for _, guest := range guests {
-		if e := guest.incident; e.IsIncident() && now.Sub(e.From) < api.IncidentAge {
-			incidents = append(incidents, api.GuestIncident{VM: guest.ID, Name: guest.Name, Host: guest.incidentHost,
-				From: e.From.UTC(), LastedS: e.Seconds, Share: min(1, e.LostS/e.Seconds), Resource: e.Resource})
-		}
-	}
-
-	slices.SortStableFunc(incidents, func(a, b api.GuestIncident) int { return cmp.Compare(b.Share*b.LastedS, a.Share*a.LastedS) })
-	return incidents
 }
 
 func listFindings(guests []*VM, now time.Time) *api.GuestFindings {

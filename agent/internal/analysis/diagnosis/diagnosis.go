@@ -46,8 +46,12 @@ type Case struct {
 	Resources model.Host
 	Host      usage.Table
 	Victim    Guest
+	// MayBlameVictim lets the victim be the noisy neighbour, for a question about the whole host.
+	MayBlameVictim bool
 	// Guests are all VMs that the host has measured, including the victim.
 	Guests []Guest
+	// HasOnlyPressure is true for a manager's statistics, whose losses are pressure figures, and which have no CPU wait.
+	HasOnlyPressure bool
 	// Copies are the migrations from and to the host.
 	Copies []api.PastMigration
 	// ReadBaseline returns the week before the period in steps of usage.CoarseStep, for a VM or history.HostKey.
@@ -83,6 +87,13 @@ func (c *Case) meanOver(steps stepSet, values api.Values) (mean float64) {
 
 func (c *Case) victimMeans(metric api.Metric) api.Values { return c.Victim.Table.Measured[metric].Mean }
 
+func (c *Case) findExemptVM() string {
+	if c.MayBlameVictim {
+		return ""
+	}
+	return c.Victim.Entry.ID
+}
+
 func (c *Case) sizeAt(step int) usage.Size { return c.Victim.Entry.SizeAt(c.Grid.StartOf(step)) }
 
 func (c *Case) waitShareOver(steps stepSet) float64 {
@@ -100,7 +111,7 @@ func (c *Case) Summarize() api.DiagnosedHost {
 		Host: c.HostName, MeasuredS: c.sumSeconds(steps), VCPUs: c.sizeAt(0).VCPUs,
 		Cores: c.meanOver(steps, c.victimMeans(api.MetricCPU)), WaitShare: c.waitShareOver(steps),
 		OverheadCores: c.meanOver(steps, c.victimMeans(usage.MetricOverhead)), Loss: lost.Shares(),
-		Unusual: c.findUnusualTraffic(steps),
+		Unusual: c.findUnusualTraffic(steps), HasOnlyPressure: c.HasOnlyPressure,
 	}
 }
 
@@ -122,7 +133,7 @@ func (c *Case) newIncident(cause api.IncidentCause, resource api.Resource, steps
 	return api.Incident{
 		Cause: cause, Resource: resource, Host: c.HostName, Limit: c.findCapacity(resource), LostShare: c.meanOver(steps, c.victimLoss(resource)),
 		From: c.Grid.StartOf(steps[0]), To: c.Grid.StartOf(steps[len(steps)-1] + 1),
-		AffectedS: c.sumSeconds(steps), WaitShare: c.waitShareOver(steps), Consumers: []api.Neighbour{},
+		AffectedS: c.sumSeconds(steps), WaitShare: c.waitShareOver(steps), Consumers: []api.Neighbour{}, IsPressure: c.HasOnlyPressure,
 	}
 }
 
@@ -177,7 +188,7 @@ func (c *Case) explainCPUWait(steps stepSet) api.Incident {
 	}
 	usualOwn := usage.Quantile(c.ReadBaseline(history.HostKey).Measured[api.MetricHostCPU].Mean, 0.5)
 	ownIncrease := max(0, own-usage.OrZero(usualOwn))
-	blamed := blameSuspects(&incident, suspects, c.Victim.Entry.ID, ownIncrease)
+	blamed := blameSuspects(&incident, suspects, c.findExemptVM(), ownIncrease)
 	isHostUnusual := ownIncrease >= minHostShare*incident.Limit && ownIncrease > blamed
 	if isHostUnusual || blamed == 0 && own >= incident.Limit/2 {
 		incident.Cause = api.IncidentHostLoad

@@ -41,7 +41,7 @@ func (c *Case) victimLoss(resource api.Resource) api.Values {
 func (c *Case) findSwapping() []api.Incident {
 	faults, swapped, lost := c.victimMeans(usage.MetricMajorFaults), c.victimMeans(usage.MetricSwapIn), c.victimLoss(api.ResourceMemory)
 	steps := c.selectSteps(func(step int) bool {
-		hasSlowFaults := faults.At(step) > 0 && lost.At(step) >= model.NoticeableLoss
+		hasSlowFaults := (faults.At(step) > 0 || c.HasOnlyPressure) && lost.At(step) >= model.NoticeableLoss
 		return faults.At(step) >= model.SwapFaults || hasSlowFaults || swapped.At(step) >= model.GuestSwapBytes && lost.At(step) > 0
 	})
 	return c.explainShortage(api.ResourceMemory, steps, c.Host.Measured[api.MetricMemoryResident].Mean)
@@ -89,7 +89,7 @@ func (c *Case) explainShortage(resource api.Resource, steps stepSet, load api.Va
 		if incident.IsShared {
 			incident.Limit = 0
 		}
-		blameSuspects(&incident, suspects, c.Victim.Entry.ID, 0)
+		blameSuspects(&incident, suspects, c.findExemptVM(), 0)
 		if own := c.meanOver(episode, c.Host.Measured[ownShareOf[resource]].Mean); c.isHostCause(&incident, own) {
 			blameHost(&incident, own)
 		}

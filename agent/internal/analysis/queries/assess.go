@@ -30,8 +30,10 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 	var vms []*assessment.VM
 	var loads []hostAnswer[assessment.Host]
 	var withoutVMs, withoutLoad []api.SilentHost
+	var incidents api.IncidentList
 	var gathering, loading sync.WaitGroup
 	gathering.Go(func() { vms, withoutVMs = s.gatherVMs(ctx, request{Grid: newFineGrid(p, 0), ForSizing: true}) })
+	gathering.Go(func() { incidents, _ = s.Incidents(ctx, "", s.chooseIncidentPeriod(p)) }) // only the search for a guest can fail
 	loading.Go(func() { loads, withoutLoad = loadMethod.askAll(ctx, s, request{Grid: g}) })
 	a := s.gatherActivity(ctx, newFineGrid(p, 0))
 	loading.Wait()
@@ -55,12 +57,22 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 		}
 	}
 	slices.Reverse(a.Migrations)
-	for _, m := range slices.Concat(withoutVMs, withoutLoad, withoutDisplaced) {
+	a.Incidents = incidents.Incidents
+	for _, m := range slices.Concat(withoutVMs, withoutLoad, withoutDisplaced, incidents.Missing) {
 		if !slices.Contains(a.Missing, m) {
 			a.Missing = append(a.Missing, m)
 		}
 	}
 	return a
+}
+
+// chooseIncidentPeriod returns the last week of a period. An assessment is made once, so it takes the whole month.
+func (s *Service) chooseIncidentPeriod(p api.Period) api.Period {
+	longest := api.IncidentAge
+	if s.opts.Recorded != nil {
+		longest = api.MaxIncidentPeriod
+	}
+	return api.Period{From: p.To.Add(-min(p.To.Sub(p.From), longest)), To: p.To}
 }
 
 // addPlan adds the cluster's plan, and what it would have saved in the period.

@@ -8,6 +8,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/analysis/assessment"
 	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/units"
 )
 
 // maxAccounts of one host fit into a message.
@@ -88,4 +89,15 @@ func (s *Service) Consumers(ctx context.Context, p api.Period) api.Consumers {
 	out := api.Consumers{From: p.From.UTC(), To: p.To.UTC(), Missing: missing}
 	out.SetGuests(assessment.ListConsumers(vms))
 	return out
+}
+
+// SizeFindings judges the guests' sizes as a report of 30 days does.
+func (s *Service) SizeFindings(ctx context.Context) api.SizeFindings {
+	now := s.findPresent()
+	vms, missing := s.gatherVMs(ctx, request{Grid: newFineGrid(api.Period{From: now.Add(-30 * units.Day), To: now}, 0), ForSizing: true})
+
+	var a api.Assessment
+	assessment.AssessVMs(&a, vms, now)
+	_, _, growing := a.ListGuests()
+	return api.SizeFindings{Oversized: a.Oversized, Undersized: a.Undersized, Idle: a.Idle, Growing: growing, Missing: missing}
 }

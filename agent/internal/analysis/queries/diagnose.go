@@ -114,7 +114,8 @@ func (s *Service) answerDiagnosis(ctx context.Context, r request) (out hostDiagn
 func (s *Service) readCase(ctx context.Context, g usage.Grid) (c *diagnosis.Case, baselines *baselineCache, err error) {
 	end := g.From.Truncate(usage.CoarseStep)
 	baselines = &baselineCache{reader: s.reader, grid: usage.NewGrid(end.Add(-baselineTime), end, usage.CoarseStep), tables: map[string]usage.Table{}}
-	c = &diagnosis.Case{HostName: s.opts.Name, Grid: g, Resources: s.opts.View().Resources, ReadBaseline: baselines.readTable}
+	c = &diagnosis.Case{HostName: s.opts.Name, Grid: g, Resources: s.opts.View().Resources, ReadBaseline: baselines.readTable,
+		HasOnlyPressure: s.opts.Recorded != nil}
 	for _, e := range s.ListEntries() {
 		if !e.MayHaveData(g.From, g.End()) {
 			continue

@@ -94,10 +94,12 @@ func FuzzRequest(f *testing.F) {
 // No answer of one host may cost the operator the whole result. X and Y stand for fuzzed numbers.
 func FuzzAnswer(f *testing.F) {
 	const (
-		entry   = `{"id":"web","name":"web","last_seen":"2026-01-01T01:00:00Z","is_running":true,"sizes":[{"vcpus":2,"memory_mib":X}]}`
-		sum     = `{"total":X,"seconds":Y,"peak":X}`
-		account = `{"entry":` + entry + `,"daily_memory":[X,Y],"totals":{"wait":` + sum + `,"measured":{"cpu":` + sum + `,"guest_memory":` + sum + `}}}`
-		arrival = `"migrations":{"outgoing":[{"vm":"web","from":"a","to":"b","purpose":"contention","downtime_ms":X,` +
+		entry    = `{"id":"web","name":"web","last_seen":"2026-01-01T01:00:00Z","is_running":true,"sizes":[{"vcpus":2,"memory_mib":X}]}`
+		sum      = `{"total":X,"seconds":Y,"peak":X}`
+		account  = `{"entry":` + entry + `,"daily_memory":[X,Y],"totals":{"wait":` + sum + `,"measured":{"cpu":` + sum + `,"guest_memory":` + sum + `}}}`
+		slowed   = `{"vm":"web","lost_s":X,"slow_s":Y}`
+		incident = `{"from":"2026-01-01T00:00:00Z","to":"2026-01-01T00:10:00Z","storages":["ceph"],"guest_count":1,"lost_s":X,"guests":[` + slowed + `]}`
+		arrival  = `"migrations":{"outgoing":[{"vm":"web","from":"a","to":"b","purpose":"contention","downtime_ms":X,` +
 			`"started":"2026-01-01T00:01:00Z","ended":"2026-01-01T00:02:00Z"}]}`
 	)
 	for _, answer := range []string{
@@ -107,6 +109,8 @@ func FuzzAnswer(f *testing.F) {
 			`"vms":[X,Y],"limits":{"disk_demand_bytes_per_s":Y},"resources":{"disk_demand_bytes_per_s":[X,Y]},` +
 			`"daily_allocated":[Y,Y,Y,Y,Y,Y,Y,Y,X,X,X,X,X,X,X,X],` + arrival + `}`,
 		`{"host":{},"incidents":[{}],"advice":[{}],` + arrival + `}`,
+		`{"measured_s":X,"guests":[` + slowed + `,` + slowed + `],"incidents":[` + incident + `,` + incident + `]}`,
+		`{"entries":[` + entry + `],"curves":[{"past":[X],"planned":[X,Y]},{"limit":X},{},{}],"departures":{"b":[[X,Y],[],[],[]]}}`,
 		`{"advice":[{"first":"2026-01-01T00:00:00+24:00"}]}`,
 	} {
 		for _, numbers := range [][2]float64{{3, 300}, {1e308, 1e-308}, {1e308, 1e308}, {1e99, 1e-99}, {1e99, 1e7}, {1, 0}, {-1, -1}} {
@@ -124,6 +128,12 @@ func FuzzAnswer(f *testing.F) {
 		checkEncodes(t, hostTimeline)
 		diagnosis, _ := s.Diagnose(t.Context(), "web", period)
 		checkEncodes(t, diagnosis)
+		incidents, _ := s.Incidents(t.Context(), "", period)
+		checkEncodes(t, incidents)
+		for _, vm := range []string{"", "web"} {
+			loads, _ := s.Loads(t.Context(), api.LoadQuery{Span: api.SpanHour, VM: vm})
+			checkEncodes(t, loads)
+		}
 		checkEncodes(t, s.Consumers(t.Context(), period))
 		checkEncodes(t, s.Assess(t.Context(), period))
 	})

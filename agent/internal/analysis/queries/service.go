@@ -53,6 +53,8 @@ type Options struct {
 	Migrations  *records.Migrations
 	Logger      *slog.Logger
 	IsSimulated bool
+	// Recorded is nil unless the Store has a manager's statistics.
+	Recorded *Recording
 
 	View      func() *view.View
 	HostName  func(planner.HostID) string
@@ -61,6 +63,12 @@ type Options struct {
 	ComputePlan func(context.Context) (api.ClusterPlan, error)
 	// AdviceExpiry returns for how long advice stands after it was last given.
 	AdviceExpiry func() time.Duration
+}
+
+// Recording says since when, and in which steps, a manager's statistics have pressure figures. It is zero if they have none.
+type Recording struct {
+	Since time.Time
+	Step  time.Duration
 }
 
 // Service answers the local socket and other hosts. It is safe for concurrent use.
@@ -72,6 +80,10 @@ type Service struct {
 	imports importCache
 	year    atomic.Pointer[levels.Year]
 	readers work.Semaphore
+
+	started   time.Time
+	slowdowns slowdownCache
+	diagnoses diagnosisCache
 }
 
 // New returns a Service. Other hosts get no answer before Serve or Run.
@@ -83,7 +95,7 @@ func New(o Options) (*Service, error) {
 	totals, _ := o.Store.(usage.TotalsStore) // the released interface of stores lacks it
 	catalog, err := usage.LoadCatalog(o.Store)
 	return &Service{opts: o, reader: reader, ledger: usage.Ledger{Reader: reader, Store: totals},
-		catalog: catalog, readers: make(work.Semaphore, maxReaders)}, err
+		catalog: catalog, started: time.Now(), readers: make(work.Semaphore, maxReaders)}, err
 }
 
 // Serve begins to answer other hosts.
@@ -98,6 +110,8 @@ func (s *Service) Serve() {
 	loadMethod.registerWith(s)
 	levelsMethod.registerWith(s)
 	displacedMethod.registerWith(s)
+	incidentsMethod.registerWith(s)
+	curvesMethod.registerWith(s)
 }
 
 // Run calls Serve, and keeps the catalog and the caches current until ctx ends.
@@ -148,6 +162,18 @@ func (s *Service) warmCaches(ctx context.Context) {
 			_, _ = s.ledger.ReadAccount(e, from, now)
 		}
 	}
+
+	for at := now; now.Sub(at) <= api.MaxIncidentPeriod && driver.Sleep(ctx, warmPause); at = at.Add(-units.Day) {
+		_, _ = s.slowdowns.readDays(ctx, s, at.Add(-time.Second), at)
+	}
+}
+
+// findPresent returns now, or for an assessment when it was made.
+func (s *Service) findPresent() time.Time {
+	if s.opts.Recorded != nil {
+		return s.started
+	}
+	return time.Now()
 }
 
 // listHosts returns the members of the cluster, sorted by name.
@@ -171,6 +197,8 @@ type request struct {
 	ForSizing bool `json:"for_sizing,omitempty"`
 	// AllLevels asks levelsMethod for imports and absent hosts too, and lets it leave out unknown hours.
 	AllLevels bool `json:"all_levels,omitempty"`
+	// Moves are the planned migrations for curvesMethod.
+	Moves []api.LoadMove `json:"moves,omitempty"`
 }
 
 // method is a question that each host answers from its own history.

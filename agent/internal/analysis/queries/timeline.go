@@ -34,6 +34,10 @@ type hostSeries struct {
 }
 
 func (s *Service) readTable(r request, metrics []api.Metric) (usage.Table, error) {
+	if s.opts.Recorded != nil { // its CPU wait is only a marker
+		metrics = slices.DeleteFunc(slices.Clone(metrics), func(m api.Metric) bool { return m == api.MetricCPUWait })
+	}
+
 	if r.VM == "" {
 		return s.reader.ReadHost(r.Grid, metrics...)
 	}

@@ -29,8 +29,6 @@ const (
 type Account struct {
 	Entry  Entry  `json:"entry"`
 	Totals Totals `json:"totals"`
-	// Incident is the worst one of the period's last week.
-	Incident Episode `json:"incident,omitzero"`
 	// Earlier also has the days before the period, if they were asked for. Their peaks count for the VM's size.
 	Earlier Use `json:"earlier,omitzero"`
 	// DailyMemory has the guest's mean memory use on each complete day, in MiB. The days are the same on all hosts.
@@ -116,23 +114,23 @@ func (l *Ledger) ReadAccount(e Entry, from, to time.Time) (Account, error) {
 		if err != nil {
 			return account, err
 		}
-		account.addTotals(&sumTable(table, g, g.Len, &e)[0], to)
+		account.Totals.AddTotals(&sumTable(table, g, g.Len, &e)[0])
 	}
-	return account, l.addDays(&account, days, to)
+	return account, l.addDays(&account, days)
 }
 
 // AddEarlierDays sets Account.Earlier to the complete days between two times.
 func (l *Ledger) AddEarlierDays(account *Account, from, to time.Time) error {
 	earlier := Account{Entry: account.Entry}
 	earlier.Entry.FirstSeen = from // imports are older
-	err := l.addDays(&earlier, NewGrid(from.Add(units.Day-1), to.Add(-settleTime).Truncate(units.Day), units.Day), to)
+	err := l.addDays(&earlier, NewGrid(from.Add(units.Day-1), to.Add(-settleTime).Truncate(units.Day), units.Day))
 	all := earlier.Totals.Measured
 	all.AddUse(earlier.Totals.Imported)
 	account.Earlier = Use{CPU: all.CPU, GuestMemory: all.GuestMemory}
 	return err
 }
 
-func (l *Ledger) addDays(account *Account, days Grid, to time.Time) error {
+func (l *Ledger) addDays(account *Account, days Grid) error {
 	e := &account.Entry
 	first, end := 0, days.Len
 	if !e.IsRunning {
@@ -154,7 +152,7 @@ func (l *Ledger) addDays(account *Account, days Grid, to time.Time) error {
 		if totals == nil {
 			continue
 		}
-		account.addTotals(totals, to)
+		account.Totals.AddTotals(totals)
 		memory := totals.Measured.GuestMemory
 		memory.addSum(totals.Imported.GuestMemory)
 		if mean := memory.Mean(); mean != nil && !e.ReportsCacheAsUsed { // a cache that fills is no growth

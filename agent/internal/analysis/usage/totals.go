@@ -152,8 +152,6 @@ type Totals struct {
 	Wait     Sum       `json:"wait,omitzero"`
 	Worst    WorstWait `json:"worst,omitzero"`
 	Lost     LostTime  `json:"lost,omitzero"`
-	// Episode is the one with most lost time.
-	Episode Episode `json:"episode,omitzero"`
 }
 
 // AddTotals adds the totals of another time.
@@ -168,9 +166,6 @@ func (t *Totals) AddTotals(other *Totals) {
 	if other.Worst.CoreSeconds > t.Worst.CoreSeconds {
 		t.Worst = other.Worst
 	}
-	if other.Episode.LostS > t.Episode.LostS {
-		t.Episode = other.Episode
-	}
 }
 
 // summedMetrics are those that sumTable reads.
@@ -181,22 +176,16 @@ func sumTable(table Table, g Grid, run int, e *Entry) []Totals {
 	all := make([]Totals, (g.Len+run-1)/run)
 	measured, imported := table.Measured.listUseSeries(g, e), table.Imported.listUseSeries(g, e)
 	used, wait := table.Measured[api.MetricCPU].Mean, table.Measured[api.MetricCPUWait]
-	var episode Episode
 	for step := range g.Len {
 		t, seconds := &all[step/run], table.Seconds.At(step)
 		if !(seconds > 0) {
 			for i, sum := range t.Imported.ListSums() {
 				sum.addStep(imported[i], step, g.Step.Seconds())
 			}
-			episode = Episode{}
 			continue
 		}
 		for i, sum := range t.Measured.ListSums() {
 			sum.addStep(measured[i], step, seconds)
-		}
-		episode = episode.extend(table, g, step)
-		if episode.LostS > t.Episode.LostS {
-			t.Episode = episode
 		}
 		t.Lost.AddStep(table, step)
 		t.Wait.addStep(wait, step, seconds)

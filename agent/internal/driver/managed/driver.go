@@ -230,6 +230,16 @@ func (d *Driver) EditMetadata(ctx context.Context, vm planner.VMID, edit func(*p
 	return d.manager.StoreRules(ctx, &dom, &changed)
 }
 
+var _ driver.RuleCommandFinder = (*Driver)(nil)
+
+// FindRuleCommand implements driver.RuleCommandFinder.
+func (d *Driver) FindRuleCommand(dom *platform.Domain, changed *platform.Metadata) (api.RuleCommand, error) {
+	if finder, ok := d.manager.(driver.RuleCommandFinder); ok {
+		return finder.FindRuleCommand(dom, changed)
+	}
+	return api.RuleCommand{}, nil
+}
+
 // ForgetDomains drops what is cached of the manager's guests.
 func (d *Driver) ForgetDomains() { d.manager.ForgetDomains() }
 

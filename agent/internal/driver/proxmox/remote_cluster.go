@@ -84,7 +84,11 @@ func ReadRemote(ctx context.Context, request agentless.Request) (*recording.Clus
 	}
 	if request.ReportPeriod > 0 { // last, because checkGrowth can use rough figures
 		out.Unknowns = append(out.Unknowns, r.discardRoughMemory(ctx)...)
+
+		pressure, limits := r.describePressure()
+		out.Pressure, out.Unknowns = pressure, append(out.Unknowns, limits)
 	}
+	out.Disconnect = s.disconnect
 	return out, managers, nil
 }
 

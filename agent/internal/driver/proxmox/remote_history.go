@@ -24,6 +24,7 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 	out.Memory.PeakMiB = s.findResidentPeak(now, g)
 	out.Received = newSeries(now, func(r row) float64 { return r.NetIn.orNaN() }, s.month)
 	out.Sent = newSeries(now, func(r row) float64 { return r.NetOut.orNaN() }, s.month)
+	n.recordPressure(out, s, g)
 
 	age := max(out.Busy.Month.FindAge(now), out.Busy.Week.FindAge(now))
 	n.historyLength = max(n.historyLength, age)

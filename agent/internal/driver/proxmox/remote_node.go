@@ -38,7 +38,7 @@ type remoteNode struct {
 	whyStaysOn    string
 	expectedVotes int
 
-	historyLength time.Duration
+	historyLength, pressureLength time.Duration
 	// monthStep is the longest step in the guests' months.
 	monthStep time.Duration
 	// unrecorded has the Domain.ID of each guest without statistics.

@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -31,7 +32,10 @@ const (
 	statusNoConnection = 595
 )
 
-var errOnlyGET = errors.New("an assessment sends only GET requests")
+var (
+	errOnlyGET      = errors.New("an assessment sends only GET requests")
+	errDisconnected = errors.New("the assessment has not read that; run the command again")
+)
 
 // session reads the API from another machine. It keeps all answers but statistics, so the managers of all nodes see
 // the same cluster, and ask nothing twice.
@@ -41,7 +45,12 @@ type session struct {
 	server  string
 	token   string
 	answers sync.Map // func() (rest.Answer, error), by path
+
+	isDisconnected atomic.Bool
 }
+
+// disconnect ends all requests to the cluster. The kept answers remain.
+func (s *session) disconnect() { s.isDisconnected.Store(true) }
 
 func newSession(access agentless.Access) (*session, error) {
 	server, err := parseServer(access.URL)
@@ -121,8 +130,11 @@ func (s *session) sendRequest(ctx context.Context, method, path string) (rest.An
 }
 
 func (s *session) fetchAnswer(ctx context.Context, path string) (rest.Answer, error) {
-	if s.isOverBudget() {
+	switch {
+	case s.isOverBudget():
 		return rest.Answer{}, errOverBudget
+	case s.isDisconnected.Load():
+		return rest.Answer{}, errDisconnected
 	}
 
 	header := http.Header{"Authorization": {"PVEAPIToken=" + s.token}}

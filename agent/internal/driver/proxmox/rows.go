@@ -21,6 +21,9 @@ type row struct {
 	NetIn     *number `json:"netin"`
 	NetOut    *number `json:"netout"`
 	MaxMemory *number `json:"maxmem"`
+	// The pressures are in percent, and only since version 9.
+	CPUPressure    *number `json:"pressurecpusome"`
+	MemoryPressure *number `json:"pressurememorysome"`
 	// A node has NodeMemory, and since version 9 ZFSCache. The others are of a storage.
 	NodeMemory *number `json:"memused"`
 	ZFSCache   *number `json:"arcsize"`
@@ -122,6 +125,10 @@ func (r *row) setField(key, value []byte) {
 		r.NetIn = new(parse())
 	case "netout":
 		r.NetOut = new(parse())
+	case "pressurecpusome":
+		r.CPUPressure = new(parse())
+	case "pressurememorysome":
+		r.MemoryPressure = new(parse())
 	case "memused":
 		r.NodeMemory = new(parse())
 	case "arcsize":

@@ -1,7 +1,6 @@
 package proxmox
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -49,22 +48,21 @@ func readTags(tags string) map[string][]api.Rule {
 	return written
 }
 
-// StoreRules fails, and says which tags to set: the token has no right to change a guest.
+// StoreRules fails, and gives the command that sets the tags: the token has no right to change a guest.
 func (m *Manager) StoreRules(_ context.Context, dom *platform.Domain, changed *platform.Metadata) error {
-	var steps []string
-	for _, r := range subtractRules(changed, &dom.Metadata) {
-		steps = append(steps, "add the tag "+formatTag(r))
+	found, err := m.FindRuleCommand(dom, changed)
+	if err != nil {
+		return err
 	}
-	for _, r := range subtractRules(&dom.Metadata, changed) {
-		steps = append(steps, "remove the "+cmp.Or(dom.RuleOrigins[r.String()], "tag "+formatTag(r)))
-	}
-	if dom.Metadata.RulesProblem != "" {
-		steps = append(steps, "correct "+dom.Metadata.RulesProblem)
+
+	steps := found.OtherSteps
+	if found.Command != "" {
+		steps = slices.Insert(steps, 0, "on its node, run `"+found.Command+"`")
 	}
 	if len(steps) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: headroom changes no guest of Proxmox VE: on VM %s, %s", api.ErrConflict, dom.Reference, strings.Join(steps, "; "))
+	return fmt.Errorf("%w: headroom changes no guest of Proxmox VE: %s", api.ErrConflict, strings.Join(steps, "; "))
 }
 
 func subtractRules(m, other *platform.Metadata) []api.Rule {

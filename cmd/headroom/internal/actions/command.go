@@ -24,7 +24,7 @@ func Command(name Name, a Arguments) string {
 	case Release:
 		return formatCommand("reserve", " --release"+on, a.What)
 	case AddRule:
-		return formatCommand("rules add", on, a.What, "KIND", "VALUE")
+		return formatCommand("rules add", on+formatFlag("level", a.Rule.Level), a.What, a.Rule.Kind, a.Rule.Value)
 	case RemoveRule:
 		return formatCommand("rules remove", on, a.What, a.Rule.Kind, a.Rule.Value)
 	case Silence:

@@ -18,7 +18,7 @@ import (
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/platform"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/tests/simcluster"
+	"headroom/internal/simcluster"
 )
 
 // WriteInput writes a temporary file, and returns its path.

@@ -1,4 +1,4 @@
-// Replaces the content of the page every few seconds, and shows that a slow page is loading. Nothing else needs a script.
+// Replaces the content of the page every few seconds, and shows that a slow page is loading.
 "use strict";
 const every = 5000;
 let isLoggedOut = false;
@@ -8,6 +8,7 @@ async function update() {
   const edited = [...document.querySelectorAll("form.question input")].some((i) => i.value !== i.defaultValue || i.checked !== i.defaultChecked) ||
     [...document.querySelectorAll("form.question select")].some((s) => s.selectedIndex !== Math.max(0, [...s.options].findIndex((o) => o.defaultSelected)));
   if (document.hidden || busy || edited || !getSelection().isCollapsed) return;
+  const wasPlaceholder = document.title.startsWith("Loading");
   const offline = document.getElementById("offline");
   try {
     const answer = await fetch(location.origin + location.pathname + location.search, { signal: AbortSignal.timeout(65000) });
@@ -18,12 +19,15 @@ async function update() {
     }
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
     if (!next.getElementById("main")) throw new Error(answer.statusText);
-    const links = () => [...document.querySelectorAll("a, summary")];
+    const links = () => [...document.querySelectorAll("a, summary, figure")];
     const focused = links().indexOf(document.activeElement);
     const open = [...document.querySelectorAll("details[open]")].map((d) => d.id);
     document.body.replaceChildren(...next.body.childNodes);
     for (const id of open) document.getElementById(id)?.setAttribute("open", "");
     if (focused >= 0) links()[focused]?.focus({ preventScroll: true });
+    document.title = next.title;
+    if (wasPlaceholder) document.getElementById(location.hash.slice(1))?.scrollIntoView();
+    dispatchEvent(new Event("pageupdate"));
   } catch {
     offline.hidden = false;
   }
@@ -57,6 +61,7 @@ for (const event of ["pagehide", "popstate"]) addEventListener(event, endProgres
 window.navigation?.addEventListener("navigateerror", endProgress);
 
 (async () => {
+  if (document.querySelector(".pending")) await update();
   while (!isLoggedOut) {
     await new Promise((done) => setTimeout(done, every - performance.now() % every + 10));
     await update();

@@ -1,6 +1,7 @@
 package clustertext
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,22 @@ type Headline struct {
 	Choices []Choice
 	// IsProblem says that it only repeats the first of ListAlerts, with its remedy.
 	IsProblem bool
+	// Host is short of Resource from At on. All are zero if the headline names no shortage.
+	Host     string
+	Resource api.Resource
+	At       time.Time
+}
+
+// setShortage says that a host is short of a resource only if that is measured. forecastAt may be nil.
+func (h *Headline) setShortage(host *display.Host, resource string, forecastAt *time.Time, now time.Time) {
+	switch measured := display.FindShortage(host.Overview); {
+	case measured != "":
+		h.Trouble = host.Name + " is short of " + nameResource(measured) + "."
+		h.Host, h.Resource, h.At = host.Name, api.Resource(measured), now
+	case forecastAt != nil:
+		h.Trouble = WillBeShort(host.Name, resource, *forecastAt, now)
+		h.Host, h.Resource, h.At = host.Name, cmp.Or(api.Resource(resource), api.ResourceCPU), *forecastAt
+	}
 }
 
 // Choice is what an operator can do next: give an order to Host, if that is within reach, or read its decision.
@@ -181,8 +198,8 @@ func tellContention(c *api.Cluster, h *display.Host, now time.Time) (Headline, b
 	if v.Contention == nil || len(v.Planned)+len(v.Waiting) > 0 || slices.ContainsFunc(v.Migrations, func(m api.Migration) bool { return m.Ended == nil }) {
 		return Headline{}, false
 	}
-	out := Headline{Trouble: describeTrouble(h, v.Contention.Resource, &v.Contention.At, now), Action: "headroom is looking for a VM to migrate.",
-		Detail: fmt.Sprintf("This is %s likely.", measure.Percent(v.Contention.Probability))}
+	out := Headline{Action: "headroom is looking for a VM to migrate.", Detail: fmt.Sprintf("This is %s likely.", measure.Percent(v.Contention.Probability))}
+	out.setShortage(h, v.Contention.Resource, &v.Contention.At, now)
 	if display.FindShortage(v) != "" {
 		out.Detail = describeShortage(v)
 	}
@@ -245,7 +262,7 @@ func tellMigration(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bo
 			continue
 		}
 		out := Headline{Action: fmt.Sprintf("%s is migrating from %s to %s.", m.VMName, m.From, m.To)}
-		out.Trouble = describeTrouble(h, m.Resource, m.ContentionAt, now)
+		out.setShortage(h, m.Resource, m.ContentionAt, now)
 		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
 			downtime := *m.PredictedBlackoutMS / 1000
 			out.Detail = fmt.Sprintf("The migration is expected to take %s, with about %s of downtime.",
@@ -268,7 +285,7 @@ func tellWaiting(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bool
 	out := Headline{Action: fmt.Sprintf("Should %s move to %s%s?", d.VMName, d.To, describeOtherRelief(&d, h.Overview)),
 		Detail:  "headroom is waiting for your approval.",
 		Choices: []Choice{{Text: "Why " + d.VMName + "?", Host: h.Name, What: d.ID}}}
-	out.Trouble = describeTrouble(h, d.Resource, d.ContentionAt, now)
+	out.setShortage(h, d.Resource, d.ContentionAt, now)
 	out.Choices = append(out.Choices,
 		Choice{Text: "Approve…", Action: actions.Approve, Host: h.Name, What: d.ID}, Choice{Text: "Reject…", Action: actions.Reject, Host: h.Name, What: d.ID})
 	if !h.Self {
@@ -303,17 +320,6 @@ func nameResource(resource string) string {
 		return resource + " bandwidth"
 	}
 	return "CPU"
-}
-
-// describeTrouble says that a host is short of a resource only if that is measured. forecastAt may be nil.
-func describeTrouble(h *display.Host, resource string, forecastAt *time.Time, now time.Time) string {
-	switch measured := display.FindShortage(h.Overview); {
-	case measured != "":
-		return h.Name + " is short of " + nameResource(measured) + "."
-	case forecastAt == nil:
-		return ""
-	}
-	return WillBeShort(h.Name, resource, *forecastAt, now)
 }
 
 func describeShortage(v *api.Overview) string {

@@ -23,14 +23,16 @@ func ListSlowed(c *api.Cluster) []PlacedVM {
 }
 
 // NameScarcest names the resource to which a VM loses most time.
-func NameScarcest(loss *api.LostTime) string {
+func NameScarcest(loss *api.LostTime) string { return nameResource(string(findScarcest(loss))) }
+
+func findScarcest(loss *api.LostTime) api.Resource {
 	scarcest, most := api.ResourceCPU, 0.0
 	for resource, share := range loss.Parts() {
 		if share > most {
 			scarcest, most = resource, share
 		}
 	}
-	return nameResource(string(scarcest))
+	return scarcest
 }
 
 // tellSlowed tells of contention that no planner acts on, and that has not lasted long enough to be a problem.
@@ -44,7 +46,7 @@ func tellSlowed(c *api.Cluster, worst PlacedVM, now time.Time) Headline {
 		}
 		return Headline{Action: fmt.Sprintf("%s has migrated from %s to %s.", m.VMName, m.From, m.To), Detail: lost + "."}
 	}
-	return Headline{Trouble: lost + ".", Detail: "No migration is planned."}
+	return Headline{Trouble: lost + ".", Detail: "No migration is planned.", Host: worst.Host, Resource: findScarcest(worst.Loss), At: now}
 }
 
 // findRecentCopy returns the latest migration from or to a host that may still show in the loss of its VMs, or nil.

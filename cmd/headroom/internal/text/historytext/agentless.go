@@ -22,7 +22,9 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	out.addSizes(a)
 	out.addMobility(found)
 	out.Limits = append(ListAgentlessLimits(found), r.Capacity.Runway.ExplainBasis()...)
-	out.addLimit("The statistics have no CPU wait, so no saving by migrations is estimated.")
+	if len(a.Incidents) == 0 {
+		out.Notes = append(out.Notes, describeNoPressure(found))
+	}
 	if young := r.Capacity.YoungVMs + r.Capacity.YoungContainers; young > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("Guests with less than a week of statistics: %d. N+1 may miss their peaks.", young))
 	}
@@ -30,12 +32,14 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	var plan Plan
 	if AwaitsOperator(a.Plan) {
 		plan = DescribePlan(a.Plan)
+		plan.Steps = plan.Steps.WithoutColumns(ScoreColumns...)
 		plan.Steps.Title = "Migrations that headroom would advise"
-		plan.Steps.Note = "Gain and cost are in core-seconds. Times assume copies at 500 MB/s, or at the cluster's limit. " +
+		plan.Steps.Note = "Times assume copies at 500 MB/s, or at the cluster's limit. " +
 			"How fast the VMs change their memory is unknown, so a busy one takes longer, with more downtime."
 	}
 
 	out.addRecoveryTables(&r.Capacity, rows)
+	out.addTables(rows, tabulateReportedIncidents(a.Incidents, false))
 	out.addTables(rows, tabulateImmobile(found.Immobile), tabulateHomeless(r), tabulateStorage(r.Capacity.Storage, found.FullStorages))
 	out.addTables(rows, tabulateSizes(a, "a month")...)
 	out.addTables(rows, plan.Steps)
@@ -43,12 +47,19 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 	return out
 }
 
+func describeNoPressure(f *agentless.Findings) string {
+	if f.HasPressure {
+		return "The guests' pressure figures show no incident."
+	}
+	return f.FindUnknown(agentless.SubjectPressure)
+}
+
 // NewAgentlessOverview ends with the step from an assessment to agents.
 func NewAgentlessOverview(r *agentless.Result) Overview { return newAgentlessOverview(r, false) }
 
 func newAgentlessOverview(r *agentless.Result, withReport bool) Overview {
 	o := describeState(&r.Capacity, ListDoubts(r))
-	o.setRisks(verdict.JudgeAgentlessRisks(r, withReport), riskWriter{report: &r.Report})
+	o.setRisks(verdict.JudgeAgentlessRisks(r, withReport), riskWriter{report: &r.Report, isAgentless: true})
 	o.addStep(urgentNever, adviseInstallation(&r.Findings))
 	return o
 }
@@ -74,7 +85,7 @@ func ListAgentlessLimits(f *agentless.Findings) []string {
 	}
 	return append(limits,
 		"Guests count by their memory peaks of the last week, but a restarted VM with its full size. Shut-off guests do not count.",
-		"Only agents can measure: the time that guests lose to contention, CPU peaks shorter than 30 minutes, the speed of each host's cores, "+
+		"Only agents can measure: contention for disks and uplinks, CPU peaks shorter than 30 minutes, the speed of each host's cores, "+
 			"the limits of disks and uplinks, and the duration of migrations.")
 }
 
@@ -86,7 +97,7 @@ func adviseInstallation(f *agentless.Findings) string {
 	if slices.ContainsFunc(f.Hosts, func(name string) bool { return !plainHostName.MatchString(name) }) {
 		targets = "HOST..."
 	}
-	return "To measure contention, install agents, which only advise at first: `headroom install " + targets + "` (docs/guide/install.md)."
+	return "To measure and forecast contention, install agents, which only advise at first: `headroom install " + targets + "` (docs/guide/install.md)."
 }
 
 // DescribeSpareHosts leaves out the reason for each host, if none is spare.
@@ -115,6 +126,9 @@ func (r *Report) addBalancing(a *api.Assessment) {
 		return
 	}
 	r.addGain("Balancing would migrate %s%s.", display.Count(len(a.Advice), "VM"), describeFullest(a.Plan.Hosts))
+	if benefit := describePlanBenefit(a.Plan); benefit != "" {
+		r.addGain("%s", benefit)
+	}
 	if slices.ContainsFunc(a.Plan.Steps, func(s api.PlanStep) bool { return s.Move.Repair != "" }) {
 		r.addGain("These migrations would restore N+1.")
 	}

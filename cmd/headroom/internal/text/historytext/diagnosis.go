@@ -79,6 +79,10 @@ func describeNoCause(d *api.Diagnosis) []string {
 	}
 	findings := []string{fmt.Sprintf("The data shows no cause for %s being slow from %s.", d.Name, period)}
 	for _, h := range d.Hosts {
+		if h.HasOnlyPressure {
+			return append(findings, "The statistics show only CPU and memory pressure on a full node, in means of 30 minutes. Agents measure more.")
+		}
+
 		findings = append(findings, fmt.Sprintf("On %s it used %s cores, and waited for a CPU %s of the time that it wanted to run.",
 			h.Host, measure.Cores(h.Cores), measure.Percent(h.WaitShare)))
 		if h.OverheadCores >= 0.1 && h.OverheadCores > h.Cores/4 {
@@ -106,6 +110,8 @@ func describeEffect(vm string, i *api.Incident) string {
 	const siblingLoss = 0.05
 	lost := fmt.Sprintf(", and %s lost %s of its time", vm, measure.Percent(i.LostShare))
 	switch {
+	case i.IsPressure:
+		return fmt.Sprintf(", and the %s pressure of %s was %s", nameResource(i.Resource), vm, measure.Percent(i.LostShare))
 	case i.Resource == api.ResourceCPU && i.LostShare > i.WaitShare+siblingLoss:
 		return lost + ", by estimate, as its threads shared cores with others"
 	case i.Resource == api.ResourceCPU:
@@ -246,7 +252,7 @@ func (d *Diagnosis) addDecisions(h *api.DiagnosedHost, incidents []api.Incident)
 	})
 	if len(t.Rows) > 0 {
 		d.Tables = append(d.Tables, t)
-	} else if wasContended {
+	} else if wasContended && !h.HasOnlyPressure {
 		d.Notes = append(d.Notes, h.Host+" has no record of a decision at that time.")
 	}
 }

@@ -77,7 +77,7 @@ func (o Overview) ListLines() (lines []string) {
 // NewOverview sums up a capacity check of agents.
 func NewOverview(c *api.Capacity) Overview {
 	o := describeState(c, nil)
-	o.setRisks(verdict.JudgeRisks(c, nil), riskWriter{c.Problems, &api.ClusterReport{}})
+	o.setRisks(verdict.JudgeRisks(c, nil), riskWriter{problems: c.Problems, report: &api.ClusterReport{}})
 	return o
 }
 

@@ -1,6 +1,7 @@
 package historytext
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,17 +15,33 @@ import (
 
 // Plan is an api.ClusterPlan in words.
 type Plan struct {
-	Summary      string
+	Summary string
+	// Benefit is an estimate from the last week; empty: the plan would have prevented no overload.
+	Benefit      string
 	Steps, Hosts Table
+	// Reasons has a sentence for each step that lowers a peak.
+	Reasons []string
 	// Notes are warnings, and what the plan leaves out.
 	Notes []string
 	// HowToApply is empty if there are no steps.
 	HowToApply string
 }
 
+// ScoreColumns are those of Plan.Steps with the planner's own figures, and ScoreNote explains them.
+var ScoreColumns = []string{"Gain", "Cost"}
+
+const ScoreNote = "Gain and cost are the planner's scores in core-seconds, and no measured times."
+
 // DescribePlan describes the plan of a cluster.
 func DescribePlan(p *api.ClusterPlan) Plan {
 	out := Plan{Summary: summarisePlan(p), Steps: tabulateSteps(p.Steps), Hosts: tabulatePlannedHosts(p), Notes: listPlanNotes(p)}
+	out.Benefit = describePlanBenefit(p)
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.Relief != nil {
+			out.Reasons = append(out.Reasons, fmt.Sprintf("%s to %s: %s.", approval.NameVMs(s.Move), s.Move.To.Name, DescribeReason(s, p.At)))
+		}
+	}
+
 	switch {
 	case AwaitsOperator(p):
 		out.HowToApply = "Apply all steps with `headroom approve --plan " + p.ID + "`, or add the names of VMs to apply only theirs."
@@ -52,9 +69,17 @@ func summarisePlan(p *api.ClusterPlan) string {
 	return fmt.Sprintf("Plan %s: %s, %s to copy in about %s.", p.ID, display.Count(vms, "migration"), measure.Bytes(bytes), display.Seconds(seconds))
 }
 
+func describePlanBenefit(p *api.ClusterPlan) string {
+	prevented := DescribeOverloads(p.LastWeek)
+	if prevented == "" {
+		return ""
+	}
+	return "In the last week, that placement would have prevented an estimated " + prevented + "."
+}
+
 func tabulateSteps(steps []api.PlanStep) Table {
 	t := Table{Title: "Steps", Head: []string{"VM", "From", "To", "Data", "Time", "Downtime", "Gain", "Cost", "Cause"},
-		Note: "Gain and cost are in core-seconds. Each step assumes the earlier ones, and is checked again when it starts."}
+		Note: "Each step assumes the earlier ones, and is checked again when it starts."}
 	for _, s := range steps {
 		cause := NamePurpose(s.Move.Purpose)
 		if s.Move.Repair != "" {
@@ -70,35 +95,54 @@ func tabulateSteps(steps []api.PlanStep) Table {
 }
 
 func tabulatePlannedHosts(p *api.ClusterPlan) Table {
-	t := Table{Title: "Hosts before and after the plan", Head: []string{"Host", "VMs", "Memory allocated", "CPU demand"}}
+	t := Table{Title: "Hosts before and after the plan", Head: []string{"Host", "VMs", "Memory allocated"}}
 	if len(p.Steps) == 0 {
 		t.Title = "Hosts"
 	}
-	describePair := func(before, after string) string {
-		if before == after {
-			return before
-		}
-		return before + " → " + after
-	}
-	describeShares := func(before, after *float64) string {
-		return describePair(display.IfKnown(before, measure.Percent), display.IfKnown(after, measure.Percent))
-	}
 	for _, h := range p.Hosts {
-		t.addRow("", h.Name, describePair(strconv.Itoa(h.Before.VMs), strconv.Itoa(h.After.VMs)),
-			describeShares(h.Before.Memory, h.After.Memory), describeShares(h.Before.CPU, h.After.CPU))
+		t.addRow("", h.Name, describePair(strconv.Itoa(h.Before.VMs), strconv.Itoa(h.After.VMs)), describeShares(h.Before.Memory, h.After.Memory))
 	}
-	addIfKnown := func(head string, share func(api.PlannedLoad) *float64) {
-		if !slices.ContainsFunc(p.Hosts, func(h api.PlannedHost) bool { return share(h.Before) != nil }) {
+
+	addIfKnown := func(head string, findShares func(*api.PlannedHost) (before, after *float64)) {
+		isKnown := func(h api.PlannedHost) bool { return cmp.Or(findShares(&h)) != nil }
+		if !slices.ContainsFunc(p.Hosts, isKnown) {
 			return
 		}
+
 		t.Head = append(t.Head, head)
-		for i, h := range p.Hosts {
-			t.Rows[i].Cells = append(t.Rows[i].Cells, describeShares(share(h.Before), share(h.After)))
+		for i := range p.Hosts {
+			t.Rows[i].Cells = append(t.Rows[i].Cells, describeShares(findShares(&p.Hosts[i])))
 		}
 	}
-	addIfKnown("Busiest disk", func(l api.PlannedLoad) *float64 { return l.Disk })
-	addIfKnown("Busiest uplink", func(l api.PlannedLoad) *float64 { return l.Network })
+
+	if !slices.ContainsFunc(p.Hosts, func(h api.PlannedHost) bool { return h.Peaks != nil }) { // an earlier release has only the present
+		addIfKnown("CPU demand", func(h *api.PlannedHost) (_, _ *float64) { return h.Before.CPU, h.After.CPU })
+		addIfKnown("Busiest disk", func(h *api.PlannedHost) (_, _ *float64) { return h.Before.Disk, h.After.Disk })
+		addIfKnown("Busiest uplink", func(h *api.PlannedHost) (_, _ *float64) { return h.Before.Network, h.After.Network })
+		return t
+	}
+
+	t.Note = "A peak is the highest demand of the last week, the present and the next day's forecast."
+	for r, head := range []string{"CPU peak", "Memory peak", "Disk peak", "Uplink peak"} {
+		addIfKnown(head, func(h *api.PlannedHost) (_, _ *float64) {
+			if peak := listPeaks(h)[r]; peak != nil {
+				return &peak.Before, &peak.After
+			}
+			return nil, nil
+		})
+	}
 	return t
+}
+
+func describePair(before, after string) string {
+	if before == after {
+		return before
+	}
+	return before + " → " + after
+}
+
+func describeShares(before, after *float64) string {
+	return describePair(display.IfKnown(before, measure.Percent), display.IfKnown(after, measure.Percent))
 }
 
 func listPlanNotes(p *api.ClusterPlan) (notes []string) {
@@ -129,6 +173,7 @@ func listPlanNotes(p *api.ClusterPlan) (notes []string) {
 		} else if h.Note != "" {
 			notes = append(notes, h.Name+": "+h.Note+".")
 		}
+		notes = append(notes, listRemainingPeaks(&h, p.At)...)
 		if isOverloaded(h.Before) && h.After.VMs < h.Before.VMs {
 			notes = append(notes, h.Name+" is overloaded, which hides part of its demand. It may need more migrations afterwards.")
 		}

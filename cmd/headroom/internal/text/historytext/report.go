@@ -65,7 +65,7 @@ func NewReport(r *api.ClusterReport, rows int) Report {
 func NewReportWithCapacity(r *api.ClusterReport, capacity *api.Capacity, rows int) Report {
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
 	out := Report{Title: formatTitle(r, a), Overview: describeState(capacity, nil)}
-	out.setRisks(verdict.JudgeRisks(capacity, r), riskWriter{r.Problems, r})
+	out.setRisks(verdict.JudgeRisks(capacity, r), riskWriter{problems: r.Problems, report: r})
 	out.addBenefit(a, sums, r.At)
 
 	waited, slowed, _ := a.ListGuests()
@@ -86,6 +86,7 @@ func NewReportWithCapacity(r *api.ClusterReport, capacity *api.Capacity, rows in
 	out.addLimit("Unless the platform counts it as used, a suggested memory size leaves no extra space for the guest's page cache.")
 
 	out.addRecoveryTables(capacity, rows)
+	out.addTables(rows, tabulateReportedIncidents(a.Incidents, true))
 	out.addTables(rows, tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited))
 	out.addTables(rows, tabulateSizes(a, "90 days")...)
 	return out
@@ -128,6 +129,8 @@ func IsClear(b *api.Benefit) bool {
 func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 	saved := cmp.Or(a.Benefit, &api.Benefit{}).SavedCS
 	isClear := IsClear(a.Benefit)
+	r.addOverloads("headroom's migrations prevented", a.Benefit)
+	r.addOverloads("The placement of headroom's plan would have prevented", a.PlanBenefit)
 	switch {
 	case isClear && saved > 0:
 		r.addGain("headroom's migrations saved an estimated %s of CPU wait.", display.CoreTime(saved))
@@ -154,6 +157,13 @@ func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 			"at the start of the period or where an operator put it. It uses today's host sizes, and omits the cost of the copies.")
 	case sums.moved > 0:
 		r.addLimit("The benefit is not estimated, because that needs the history of every host that took part in a migration.")
+	}
+}
+
+func (r *Report) addOverloads(subject string, benefit *api.Benefit) {
+	prevented := DescribeOverloads(cmp.Or(benefit, &api.Benefit{}).Overloads)
+	if prevented != "" {
+		r.addGain("%s an estimated %s.", subject, prevented)
 	}
 }
 
@@ -211,9 +221,10 @@ func (r *Report) addPlan(a *api.Assessment) []Table {
 		return nil
 	}
 	plan := DescribePlan(a.Plan)
+	plan.Steps = plan.Steps.WithoutColumns(ScoreColumns...)
 	plan.Steps.Title = "Steps of the plan"
 	r.addStep(urgentContention, plan.Summary+" "+plan.HowToApply)
-	r.Notes = append(r.Notes, plan.Notes...)
+	r.Notes = slices.Concat(r.Notes, plan.Reasons, plan.Notes)
 	return []Table{plan.Steps, plan.Hosts}
 }
 

@@ -84,14 +84,7 @@ func (r *Report) addUnjudged(a *api.Assessment) {
 func tabulateSizes(a *api.Assessment, period string) []Table {
 	under := Table{Title: "Undersized VMs", Head: []string{"VM", "Size", "Evidence", "History"}}
 	for _, vm := range a.Undersized {
-		var evidence []string
-		if vm.SaturatedShare > 0 {
-			evidence = append(evidence, "over 90 % CPU for "+measure.Percent(vm.SaturatedShare)+" of the time")
-		}
-		if vm.MemoryShare > 0 {
-			evidence = append(evidence, measure.Percent(vm.MemoryShare)+" of its memory in use on average")
-		}
-		under.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), strings.Join(evidence, "; "), describeDays(vm.Days))
+		under.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), strings.Join(listSizeEvidence(vm), "; "), describeDays(vm.Days))
 	}
 
 	over := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},

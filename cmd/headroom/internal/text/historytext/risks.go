@@ -25,7 +25,8 @@ const (
 type riskWriter struct {
 	problems []api.HealthProblem
 	// report is zero for a capacity check.
-	report *api.ClusterReport
+	report      *api.ClusterReport
+	isAgentless bool
 }
 
 // setRisks renders a verdict, once the state is complete.
@@ -97,7 +98,7 @@ func (w riskWriter) describeFaults(faults []api.VerdictCause) []string {
 func (w riskWriter) describeFault(c api.VerdictCause) string {
 	switch c.Code {
 	case api.CauseIncident:
-		return "From " + display.Minute(c.At) + ", " + c.Text
+		return "Around " + display.Minute(c.At) + ", " + c.Text
 	case api.CauseContentionForecast:
 		return "According to its current forecast, " + clustertext.WillBeShort(c.Host, c.Subject, c.At, w.report.At)
 	case api.CauseGuestMemoryGrows:
@@ -120,8 +121,9 @@ func (o *Overview) addRiskSteps(faults []api.VerdictCause, w riskWriter) {
 		}
 
 		subjects[c.Code] = append(subjects[c.Code], c.Subject)
-		if c.Code == api.CauseIncident {
-			o.addStep(urgentContention, fmt.Sprintf("See why %s was slow with `headroom explain VM --at %s`.", c.Subject, shell.Quote(display.Minute(c.At))))
+		if c.Code == api.CauseIncident && !w.isAgentless {
+			command := "headroom explain " + shell.Quote(c.Subject) + " --at " + shell.Quote(display.Minute(c.At))
+			o.addStep(urgentContention, "See why "+c.Subject+" was slow with `"+command+"`.")
 		}
 	}
 

@@ -7,6 +7,7 @@ package historytext
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"headroom/agent/api"
@@ -28,6 +29,27 @@ type Row struct {
 	VM     string
 	Period api.Period
 	At     time.Time
+	// IsIncident is true if the first cell is the start of Period, in which the VM was slow.
+	IsIncident bool
+}
+
+// WithoutColumns returns a copy of the table.
+func (t Table) WithoutColumns(heads ...string) Table {
+	keep := func(cells []string) (kept []string) {
+		for i, cell := range cells {
+			if !slices.Contains(heads, t.Head[i]) {
+				kept = append(kept, cell)
+			}
+		}
+		return kept
+	}
+
+	out := t
+	out.Head, out.Rows = keep(t.Head), slices.Clone(t.Rows)
+	for i := range out.Rows {
+		out.Rows[i].Cells = keep(t.Rows[i].Cells)
+	}
+	return out
 }
 
 func (t *Table) addRow(vm string, cells ...string) {

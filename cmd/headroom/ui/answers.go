@@ -1,0 +1,80 @@
+package ui
+
+import (
+	"context"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
+)
+
+// How long the answers about the history are kept.
+const (
+	hourLifetime     = 10 * time.Second
+	historyLifetime  = time.Minute
+	sizesLifetime    = 5 * time.Minute
+	rulesLifetime    = 30 * time.Second
+	newRulesLifetime = time.Second
+)
+
+// recentAnswers are shared by all pages and browsers.
+type recentAnswers struct {
+	loads     recentCache[string, api.Loads]
+	incidents recentCache[incidentQuery, api.IncidentList]
+	sizes     recentCache[struct{}, api.SizeFindings]
+	rules     recentCache[struct{}, api.RuleReport]
+}
+
+type incidentQuery struct {
+	vm   string
+	back time.Duration
+}
+
+// askLoads takes a version, which makes it ask again as soon as that changes.
+func (s *Server) askLoads(q api.LoadQuery, version string) *answer[api.Loads] {
+	lifetime := historyLifetime
+	if q.Span == api.SpanHour {
+		lifetime = hourLifetime
+	}
+	return s.recent.loads.ask(q.Encode()+version, lifetime, func(ctx context.Context) (api.Loads, error) { return s.opts.Client.Loads(ctx, q) })
+}
+
+// askIncidents takes the UUID of a guest, or "" for all.
+func (s *Server) askIncidents(vm string, back time.Duration) *answer[api.IncidentList] {
+	return s.recent.incidents.ask(incidentQuery{vm, back}, historyLifetime, func(ctx context.Context) (api.IncidentList, error) {
+		now := s.findPresent()
+		return s.opts.Client.Incidents(ctx, vm, api.Period{From: now.Add(-back), To: now})
+	})
+}
+
+func (s *Server) askSizes() *answer[api.SizeFindings] {
+	return s.recent.sizes.ask(struct{}{}, sizesLifetime, s.opts.Client.SizeFindings)
+}
+
+// awaitSizes returns the findings of each guest by its UUID.
+func awaitSizes(ctx context.Context, sizes *answer[api.SizeFindings]) (map[string][]historytext.SizeFinding, gap) {
+	found, err := sizes.await(ctx)
+	missing := newGap("The size advice", err)
+	if len(found.Missing) > 0 {
+		missing.Text = "The size advice lacks the history of " + display.Count(len(found.Missing), "host") + "."
+	}
+	return historytext.ListSizeFindings(&found), missing
+}
+
+// askRules asks more often after an action, because an agent reads a changed rule back only some seconds later.
+func (s *Server) askRules() *answer[api.RuleReport] {
+	lifetime := rulesLifetime
+	if s.findNotice(time.Now()) != "" {
+		lifetime = newRulesLifetime
+	}
+	return s.recent.rules.ask(struct{}{}, lifetime, func(ctx context.Context) (api.RuleReport, error) { return s.opts.Client.CheckRules(ctx, "") })
+}
+
+// findPresent returns now, or for an assessment when it was made.
+func (s *Server) findPresent() time.Time {
+	if s.assessment != nil {
+		return s.assessment.Report.At
+	}
+	return time.Now()
+}

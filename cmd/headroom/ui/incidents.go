@@ -1,0 +1,134 @@
+package ui
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/agentless"
+	"headroom/internal/incidenttext"
+)
+
+// incidentPeriod is how far a list of incidents looks back.
+type incidentPeriod struct {
+	choice
+	back time.Duration
+}
+
+var (
+	lastWeek  = incidentPeriod{choice{"7d", "7 days"}, api.IncidentAge}
+	lastMonth = incidentPeriod{choice{"30d", "30 days"}, 30 * units.Day}
+)
+
+// chooseIncidentPeriod returns a month for an assessment, which has no later occasion to show an incident.
+func (s *Server) chooseIncidentPeriod() incidentPeriod {
+	if s.assessment != nil {
+		return lastMonth
+	}
+	return lastWeek
+}
+
+// incidentView is a list of incidents on any page.
+type incidentView struct {
+	Summary string
+	Lines   []incidentLine
+	// More counts those that are not among the Lines.
+	More    int
+	Missing []string
+	Gap     gap
+	list    api.IncidentList
+}
+
+type incidentLine struct {
+	When, Text, Link string
+	// Response is empty without agents.
+	Response, ResponseLink string
+	IsOngoing              bool
+}
+
+// incidentLink leads to the diagnosis of a row of historytext.TabulateIncidents.
+func incidentLink(row historytext.Row) string {
+	const margin = 10 * time.Minute
+	from := row.Period.From.Add(-margin)
+	length := min(row.Period.To.Sub(from)+margin, api.MaxDiagnosis/2)
+	return diagnosisLink(row.VM, from, from.Add(length))
+}
+
+// awaitIncidents takes the name of the guest that the answer is about, or "". It shows at most so many lines.
+func (s *Server) awaitIncidents(ctx context.Context, a *answer[api.IncidentList], guest string, period incidentPeriod, lines int) incidentView {
+	list, err := a.await(ctx)
+	if err != nil {
+		return incidentView{Gap: newGap("The list of incidents", err)}
+	}
+
+	v := incidentView{Summary: historytext.SummariseIncidents(&list, guest, "in the last "+period.Text), list: list,
+		Missing: historytext.DescribeMissing(list.Missing)}
+	if s.assessment != nil && !s.assessment.Findings.HasPressure {
+		v.Summary = s.assessment.Findings.FindUnknown(agentless.SubjectPressure)
+	}
+
+	shown := list.Incidents[:min(lines, len(list.Incidents))]
+	v.More = len(list.Incidents) - len(shown)
+	for i, row := range historytext.TabulateIncidents(shown, guest).Rows {
+		incident := &shown[i]
+		line := incidentLine{When: incident.From.Local().Format("Mon 2 Jan 15:04"), Text: incidenttext.Describe(incident),
+			Link: incidentLink(row), IsOngoing: incident.IsOngoing}
+		if s.assessment == nil {
+			line.Response = "No migration was made or advised."
+		}
+
+		if len(incident.Responses) > 0 {
+			line.Response = "headroom " + incidenttext.DescribeResponses(incident) + "."
+			if first := incident.Responses[0]; first.DecisionID != "" {
+				line.ResponseLink = decisionLink(first.From, first.DecisionID)
+			}
+		}
+		v.Lines = append(v.Lines, line)
+	}
+	return v
+}
+
+// incidentsBody is the page of all incidents.
+type incidentsBody struct {
+	incidentView
+	Tabs   []tab
+	Table  historytext.Table
+	Pager  pager
+	Method string
+}
+
+func (s *Server) showIncidents(r *http.Request) (page, error) {
+	c, err := s.loadCluster(r.Context())
+	if err != nil {
+		return page{}, err
+	}
+
+	query, period := r.URL.Query(), s.chooseIncidentPeriod()
+	for _, p := range []incidentPeriod{lastWeek, lastMonth} {
+		if query.Get("last") == p.Value {
+			period = p
+		}
+	}
+
+	body := incidentsBody{incidentView: s.awaitIncidents(r.Context(), s.askIncidents("", period.back), "", period, 0)}
+	for _, p := range []incidentPeriod{lastWeek, lastMonth} {
+		body.Tabs = append(body.Tabs, tab{link{p.Text, "?last=" + p.Value}, p == period})
+	}
+
+	var shown []api.ClusterIncident
+	shown, body.Pager = cutPage(body.list.Incidents, query)
+	body.Table = historytext.TabulateIncidents(shown, "")
+	body.Method = "An incident is a period in which guests lost a tenth of their time or more, in steps of five minutes. " +
+		"A guest at its own limit does not count."
+
+	if s.assessment != nil {
+		body.Table, body.Method = body.Table.WithoutColumns("Response"), ""
+		if s.assessment.Findings.HasPressure {
+			body.Method = s.assessment.Findings.FindUnknown(agentless.SubjectPressure)
+		}
+	}
+	return page{name: "incidents", Title: "Incidents", Frame: s.newFrame(c, "incidents"), Body: body}, nil
+}

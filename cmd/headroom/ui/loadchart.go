@@ -1,0 +1,270 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/incidenttext"
+	"headroom/internal/measure"
+	"headroom/internal/projection"
+)
+
+// loadPixels is the height of a plot in pages/load.html.
+const loadPixels = 130
+
+// loadChart shows one resource of a host or a guest: its past, forecast and limit. Positions are in percent of its width.
+type loadChart struct {
+	Name, Link string
+	Caption    string
+	// Facts follow the caption, and Notes the chart.
+	Facts, Notes []string
+	Ticks        []tick
+	Levels       []level
+	NowX         float64
+	Limit        *level // nil: none is known
+
+	// These are paths.
+	PastArea, PastLine, Band, Expected, Repeated, Planned string
+
+	Imported, Repeats    *band
+	Overloads, Incidents []band
+	Migrations           []marker
+	// Values has the text of each step, for pages/chart.js.
+	Values string
+}
+
+// marker is a moment with a label, which may be empty where it would cover another.
+type marker struct {
+	X                   float64
+	Text, Label, Anchor string
+}
+
+// loadDrawer draws one curve of an answer.
+type loadDrawer struct {
+	timelineCharts
+	curve  *api.LoadCurve
+	now    time.Time
+	step   time.Duration
+	format func(float64) string
+}
+
+func newLoadDrawer(loads *api.Loads, curve *api.LoadCurve) *loadDrawer {
+	d := &loadDrawer{curve: curve, now: loads.At, step: time.Duration(loads.StepS * float64(time.Second)), format: measure.Rate}
+	d.timelineCharts = newTimeAxis(loads.From, loads.From.Add(time.Duration(2*len(curve.Past)-1)*d.step), 9)
+
+	switch curve.Resource {
+	case api.ResourceCPU:
+		d.format = func(cores float64) string { return measure.RoughCores(cores) + " cores" }
+	case api.ResourceMemory:
+		d.format = measure.Size[float64]
+	}
+
+	highest := curve.Limit
+	for _, values := range []api.Values{curve.Past, curve.Expected, curve.Planned} {
+		_, peak := summarizeValues(values)
+		highest = max(highest, peak)
+	}
+	d.axis.Most = roundScale(max(1.05*highest, findLeastTop(curve.Resource)), 1)
+	if curve.Resource == api.ResourceMemory {
+		d.axis.Most = roundMemoryScale(max(1.05*highest, 1))
+	}
+	return d
+}
+
+// findLeastTop keeps noise from looking like load where no limit gives the scale.
+func findLeastTop(resource api.Resource) float64 {
+	if resource == api.ResourceCPU {
+		return 1
+	}
+	return 1e6
+}
+
+func (d *loadDrawer) findPastStart(step int) time.Time {
+	return d.axis.From.Add(time.Duration(step) * d.step)
+}
+
+func (d *loadDrawer) findFutureStart(step int) time.Time {
+	return d.findPastStart(len(d.curve.Past) - 1 + step)
+}
+
+func (d *loadDrawer) isRepeated(start time.Time) bool { return !start.Before(d.curve.RepeatsFrom) }
+
+// drawLoad returns the chart of a curve. incidents are those of its host or guest.
+func drawLoad(loads *api.Loads, item *api.Load, curve *api.LoadCurve, incidents []api.ClusterIncident) loadChart {
+	d := newLoadDrawer(loads, curve)
+	c := loadChart{Name: item.Name, Caption: d.describePresent(), Ticks: d.Ticks, NowX: d.newBand(d.now, d.now, "").X}
+	scale := plot{Bottom: loadPixels, Most: d.axis.Most}
+	c.Levels = scale.listLevels(d.axis.Most, d.format)
+	if curve.Limit > 0 {
+		c.Limit = &level{scale.y(curve.Limit), "limit " + d.format(curve.Limit)}
+	}
+
+	d.addPaths(&c)
+	d.addPeriods(&c)
+	c.Overloads = d.listOverloads()
+	c.Migrations = d.listMarkers(item.Migrations)
+	c.Values = d.describeSteps()
+
+	for i := range incidents {
+		incident := &incidents[i]
+		if incident.Resource == curve.Resource && incident.To.After(d.axis.From) {
+			b := d.newBand(incident.From, incident.To, incidenttext.Describe(incident))
+			b.Width, b.Link = max(b.Width, minBandWidth), incidentLink(historytext.TabulateIncidents(incidents[i:i+1], item.Name).Rows[0])
+			c.Incidents = append(c.Incidents, b)
+		}
+	}
+	return c
+}
+
+func (d *loadDrawer) describeLoad(load float64) string {
+	if d.curve.Limit > 0 {
+		return fmt.Sprintf("%s (%s)", d.format(load), measure.Percent(load/d.curve.Limit))
+	}
+	return d.format(load)
+}
+
+func (d *loadDrawer) describePresent() string {
+	var parts []string
+	if d.curve.Pool != "" {
+		parts = append(parts, d.curve.Pool)
+	}
+	if d.curve.Present != nil {
+		parts = append(parts, "now "+d.describeLoad(*d.curve.Present))
+	}
+	if d.curve.Limit == 0 {
+		parts = append(parts, "no known limit")
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (d *loadDrawer) addPaths(c *loadChart) {
+	curve, axis := d.curve, &d.axis
+	past := listRuns(curve.Past, d.findPastStart, axis.From, d.now)
+	expected := listRuns(curve.Expected, d.findFutureStart, d.now, curve.RepeatsFrom)
+	high := listRuns(curve.High, d.findFutureStart, d.now, curve.RepeatsFrom)
+
+	if present := curve.Present; present != nil && len(expected) > 0 && len(high) > 0 { // both sides meet at the present load
+		expected[0][0].value, high[0][0].value = *present, *present
+		if n := len(past); n > 0 && d.now.Sub(past[n-1][len(past[n-1])-1].at) <= d.step {
+			past[n-1] = append(past[n-1], point{d.now, *present})
+		}
+	}
+
+	c.PastArea, c.PastLine = axis.area(past), axis.line(past)
+	c.Band, c.Expected = axis.band(expected, high), axis.line(expected)
+	c.Repeated = axis.line(listRuns(curve.Expected, d.findFutureStart, curve.RepeatsFrom, axis.To))
+	c.Planned = axis.line(listRuns(curve.Planned, d.findFutureStart, d.now, axis.To))
+}
+
+// addPeriods marks what is not measured or not forecast.
+func (d *loadDrawer) addPeriods(c *loadChart) {
+	if until := d.curve.ImportedUntil; !until.IsZero() {
+		first := slices.IndexFunc(d.curve.Past, func(v float64) bool { return !math.IsNaN(v) })
+		c.Imported = new(d.newBand(d.findPastStart(max(0, first)), until, "history of the present guests"))
+	}
+
+	repeats := d.newBand(d.curve.RepeatsFrom, d.axis.To, "repeats last week")
+	switch {
+	case d.curve.Present == nil:
+		c.Repeats = new(d.newBand(d.now, d.axis.To, "no forecast"))
+	case c.Repeated == "" && repeats.HasLabel():
+		repeats.Text = "too little history for a forecast"
+		c.Repeats = &repeats
+	case repeats.HasLabel():
+		c.Repeats = &repeats
+	}
+
+	if d.curve.IsPastOfAllPools {
+		c.Notes = append(c.Notes, "The limit and the forecast are those of "+d.curve.Pool+". The past includes the host's other devices.")
+	}
+}
+
+// minBandWidth keeps a short overload visible in a week.
+const minBandWidth = 0.4
+
+func (d *loadDrawer) listOverloads() (bands []band) {
+	add := func(values api.Values, startOf func(int) time.Time) {
+		isFull := func(step int) bool { return d.curve.Limit > 0 && values.At(step) >= projection.FullShare*d.curve.Limit }
+		first := 0
+		for step := range values {
+			if !isFull(step - 1) {
+				first = step
+			}
+			if isFull(step) && !isFull(step+1) {
+				b := d.newBand(startOf(first), startOf(step+1), "")
+				b.Width = max(b.Width, minBandWidth)
+				bands = append(bands, b)
+			}
+		}
+	}
+
+	if !d.curve.IsPastOfAllPools {
+		add(d.curve.Past, d.findPastStart)
+	}
+	add(d.curve.Expected, d.findFutureStart)
+	return bands
+}
+
+// listMarkers labels the latest migrations first.
+func (d *loadDrawer) listMarkers(migrations []api.PastMigration) (markers []marker) {
+	const labelWidth = 28 // enough on a phone
+	free := math.Inf(1)
+	for _, m := range slices.Backward(migrations) {
+		if m.Started.Before(d.axis.From) {
+			continue
+		}
+
+		mark := marker{X: d.newBand(m.Started, m.Started, "").X, Anchor: "end",
+			Text: fmt.Sprintf("%s migrated from %s to %s at %s", m.VMName, m.From, m.To, m.Started.Local().Format("Mon 15:04"))}
+		if mark.X < free {
+			mark.Label, free = m.VMName+" → "+m.To, mark.X-labelWidth
+		} else if last := &markers[len(markers)-1]; last.Label != "" && last.X-mark.X < 1 {
+			last.Label = strings.TrimSuffix(last.Label, ", …") + ", …"
+		}
+		if mark.X < labelWidth/2 {
+			mark.Anchor = "start"
+		}
+		markers = append(markers, mark)
+	}
+	return markers
+}
+
+// describeSteps returns a line for each step from the left to the right.
+func (d *loadDrawer) describeSteps() string {
+	current := len(d.curve.Past) - 1
+	lines := make([]string, 2*current+1)
+	for step := range lines {
+		start := d.findPastStart(step)
+		text := d.describeFuture(step - current)
+		if step < current && !math.IsNaN(d.curve.Past[step]) {
+			text = d.describeLoad(d.curve.Past[step])
+		}
+		lines[step] = start.Local().Format("Mon 15:04") + ": " + cmp.Or(text, "no data")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (d *loadDrawer) describeFuture(step int) string {
+	expected, high, planned := d.curve.Expected.At(step), d.curve.High.At(step), d.curve.Planned.At(step)
+	if math.IsNaN(expected) {
+		return ""
+	}
+
+	text := "forecast " + d.describeLoad(expected)
+	if d.isRepeated(d.findFutureStart(step)) {
+		text = "as last week " + d.describeLoad(expected)
+	} else if high > expected {
+		text += ", up to " + d.format(high)
+	}
+
+	if !math.IsNaN(planned) {
+		text += "; after the plan " + d.describeLoad(planned)
+	}
+	return text
+}

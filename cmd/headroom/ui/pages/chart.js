@@ -1,0 +1,47 @@
+// Shows the values of a chart under the pointer, or at a step that the arrow keys choose.
+"use strict";
+let reading = null; // the name of a chart and a step, which outlast an update of the page
+
+function showReading() {
+  for (const chart of document.querySelectorAll("figure.load")) {
+    const values = chart.dataset.values.split("\n");
+    const isRead = reading?.name === chart.dataset.name;
+    const cursor = chart.querySelector(".cursor");
+    cursor.setAttribute("visibility", isRead ? "visible" : "hidden");
+    chart.querySelector("output").textContent = isRead ? values[reading.step] : "";
+    if (!isRead) continue;
+
+    const x = `${(100 * (reading.step + 0.5)) / values.length}%`;
+    cursor.setAttribute("x1", x);
+    cursor.setAttribute("x2", x);
+  }
+}
+
+// chooseStep takes a function that returns the step, given their number.
+function chooseStep(chart, findStep) {
+  const count = chart?.dataset.values.split("\n").length;
+  reading = chart ? { name: chart.dataset.name, step: Math.max(0, Math.min(count - 1, Math.floor(findStep(count)))) } : null;
+  showReading();
+}
+
+function followPointer(e) {
+  const chart = e.target.closest?.("figure.load");
+  if (!chart && document.activeElement.matches("figure.load")) return;
+
+  const box = chart?.querySelector(".timeline").getBoundingClientRect();
+  chooseStep(chart, (count) => (count * (e.clientX - box.left)) / box.width);
+}
+
+addEventListener("pointermove", followPointer);
+addEventListener("pointerdown", followPointer);
+addEventListener("focusin", (e) => {
+  if (e.target.matches("figure.load") && reading?.name !== e.target.dataset.name) chooseStep(e.target, (count) => count / 2);
+});
+addEventListener("keydown", (e) => {
+  const distance = { ArrowLeft: -1, ArrowRight: 1, PageUp: -12, PageDown: 12, Home: -Infinity, End: Infinity }[e.key];
+  if (!distance || !e.target.matches("figure.load")) return;
+
+  e.preventDefault();
+  chooseStep(e.target, (count) => (reading?.step ?? count / 2) + distance);
+});
+addEventListener("pageupdate", showReading);

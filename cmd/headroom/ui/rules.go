@@ -1,0 +1,200 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/internal/natural"
+	"headroom/internal/rulekind"
+	"headroom/internal/ruletext"
+)
+
+// ruleLine is a rule with its buttons.
+type ruleLine struct {
+	*api.CheckedRule
+	Link    string
+	Actions []action
+}
+
+// listRules returns the rules that concern the VM with a UUID and a name, or all rules if both are empty.
+func listRules(all []api.CheckedRule, id, name string, reach actions.Reach) (lines []ruleLine) {
+	for _, r := range ruletext.JoinAlternatives(all) {
+		if id != "" && r.VM != id && !ruletext.BindsVM(r.Rule, id, name) && !sharesGroup(all, r.Rule, id) {
+			continue
+		}
+
+		line := ruleLine{CheckedRule: &r.CheckedRule, Link: vmLink(r.Host, r.VM)}
+		for _, part := range r.Parts {
+			label := "Remove…"
+			if len(r.Parts) > 1 {
+				label = "Remove " + part.Value + "…"
+			}
+			line.Actions = append(line.Actions, offerAction(reach, label, actions.RemoveRule, actions.Arguments{Host: r.Host, What: r.VMName, Rule: part})...)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// sharesGroup reports whether a rule names a group, such as group:web, that a rule of a VM names too.
+func sharesGroup(all []api.CheckedRule, r *api.Rule, vm string) bool {
+	if r == nil || !namesGuests(r.Kind) || !strings.Contains(r.Value, ":") {
+		return false
+	}
+	return slices.ContainsFunc(all, func(own api.CheckedRule) bool {
+		return own.VM == vm && own.Rule != nil && own.Rule.Kind == r.Kind && own.Rule.Value == r.Value
+	})
+}
+
+func namesGuests(kind string) bool { return rulekind.Find(kind).Subject == rulekind.VMs }
+
+// rulesBody is the page of all rules, with the form for a new one.
+type rulesBody struct {
+	Summary string
+	IsFine  bool
+	Rules   []ruleLine
+	Pager   pager
+	Silent  []string
+	Gap     gap
+
+	Guests, Hosts []string
+	Kinds, Levels []choice
+	VM            string
+	Rule          api.Rule
+	// Problem says why the rule of the form is not possible. Otherwise Change says how to add it.
+	Problem string
+	Change  *ruleChange
+}
+
+// ruleChange is a change that an operator has to make, on Host.
+type ruleChange struct {
+	api.RuleCommand
+	Host, Text string
+}
+
+func (s *Server) showRules(r *http.Request) (page, error) {
+	c, err := s.loadCluster(r.Context())
+	if err != nil {
+		return page{}, err
+	}
+
+	query := r.URL.Query()
+	body := rulesBody{Kinds: ruleKinds, Levels: ruleLevels, VM: strings.TrimSpace(query.Get("vm")), Rule: readArguments(query).Rule}
+	if query.Has("kind") {
+		question, err := s.checkNewRule(r, c, &body)
+		if question != nil {
+			return *question, nil
+		}
+		if err != nil {
+			body.Problem = strings.TrimPrefix(err.Error(), api.ErrInvalid.Error()+": ")
+		}
+	}
+
+	report, err := s.askRules().await(r.Context())
+	body.Gap, body.Silent = newGap("The list of rules", err), report.Silent
+	all := listRules(report.Rules, "", "", s.newReach(c))
+	body.summarise(all, err == nil && len(report.Silent) == 0)
+	body.Rules, body.Pager = cutPage(all, query)
+
+	body.Guests, body.Hosts = listGuestNames(c), actions.ListDestinations(c, "")
+	return page{name: "rules", Title: "Rules", Frame: s.newFrame(c, "rules"), Body: body}, nil
+}
+
+// summarise also puts the rules with a warning first.
+func (b *rulesBody) summarise(lines []ruleLine, isComplete bool) {
+	faulty := slices.DeleteFunc(slices.Clone(lines), func(l ruleLine) bool { return l.Warning() == "" })
+	fine := slices.DeleteFunc(slices.Clone(lines), func(l ruleLine) bool { return l.Warning() != "" })
+	copy(lines, slices.Concat(faulty, fine))
+
+	b.IsFine = len(faulty) == 0
+	switch {
+	case len(faulty) > 0:
+		b.Summary = fmt.Sprintf("Rules that need attention: %d of %d.", len(faulty), len(lines))
+	case !isComplete:
+		b.Summary = "Not all rules are known."
+	case len(lines) == 0:
+		b.Summary = "There are no placement rules."
+	default:
+		b.Summary = "No required placement rule is violated."
+	}
+}
+
+func listGuestNames(c *api.Cluster) (all []string) {
+	for _, vm := range clustertext.ListVMs(c) {
+		all = append(all, vm.Name)
+	}
+	slices.SortFunc(all, natural.Compare)
+	return all
+}
+
+// checkNewRule returns the question before the rule of the form is added. If this server cannot add it, it sets the body's Change.
+func (s *Server) checkNewRule(r *http.Request, c *api.Cluster, body *rulesBody) (*page, error) {
+	host, vm, err := s.locateVM(r.Context(), "", body.VM)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkRuleNames(c, body.Rule); err != nil {
+		return nil, err
+	}
+
+	args := actions.Arguments{Host: host, What: vm.Name, Rule: body.Rule}
+	change, err := s.findRuleChange(r.Context(), actions.AddRule, args)
+	if err != nil {
+		return nil, err
+	}
+
+	reach := s.newReach(c)
+	if change.IsRequired || !reach.Has(host) {
+		body.Change = change
+		return nil, nil
+	}
+
+	p := pendingAction{name: actions.AddRule, action: actions.ByName[actions.AddRule], args: args, cluster: c}
+	question, err := s.newQuestion(r, &p, nil)
+	return &question, err
+}
+
+// checkRuleNames refuses a name that is only close to that of a running guest. Any other may be of a guest that is shut off.
+func checkRuleNames(c *api.Cluster, written api.Rule) error {
+	guests := listGuestNames(c)
+	for _, r := range actions.SplitRule(written) {
+		isKnown := slices.ContainsFunc(guests, func(name string) bool { return strings.EqualFold(name, r.Value) })
+		if !namesGuests(r.Kind) || isKnown || strings.Contains(r.Value, ":") {
+			continue
+		}
+
+		similar := names.Nearest(r.Value, guests)
+		if similar != "" {
+			return fmt.Errorf("%w: no running VM is named %q; did you mean %s? For a VM that is shut off, use `headroom rules add`",
+				api.ErrInvalid, r.Value, similar)
+		}
+	}
+	return nil
+}
+
+// findRuleChange asks the VM's host to check a change, and returns the command for it.
+func (s *Server) findRuleChange(ctx context.Context, name actions.Name, a actions.Arguments) (*ruleChange, error) {
+	client, _, err := s.clientOf(ctx, a.Host)
+	if err != nil {
+		return nil, err
+	}
+
+	rules := actions.SplitRule(a.Rule)
+	command, err := client.FindRuleCommand(ctx, a.What, rules, name == actions.RemoveRule)
+	if err != nil && statusOf(err) != http.StatusNotFound { // an earlier release has no such route
+		return nil, err
+	}
+
+	change := &ruleChange{RuleCommand: command, Host: a.Host, Text: a.What + ": " + strings.TrimSpace(a.Rule.String())}
+	if !command.IsRequired {
+		change.Command = actions.Command(name, a)
+	}
+	return change, nil
+}

@@ -1,0 +1,160 @@
+package ui
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/measure"
+	"headroom/internal/projection"
+)
+
+// stripSteps of the week's curves make one cell of a strip.
+const stripSteps = 3
+
+// strip shows the past and the coming week of a host, coloured by its scarcest resource.
+type strip struct {
+	Link  string
+	About string
+	Cells []stripCell
+}
+
+// stripCell is a run of one colour.
+type stripCell struct {
+	X, Width    float64
+	Class, Text string
+}
+
+// scarcity is the highest share of any limit in some time. The share is NaN if none is known.
+type scarcity struct {
+	share    float64
+	resource api.Resource
+	at       time.Time
+}
+
+func (s scarcity) findClass() string {
+	switch {
+	case math.IsNaN(s.share):
+		return "unknown"
+	case s.share >= projection.FullShare:
+		return "full"
+	case s.share >= nearLimit:
+		return "near"
+	}
+	return "calm"
+}
+
+func (s scarcity) describe() string {
+	if math.IsNaN(s.share) {
+		return "no data"
+	}
+	resource := resourceTabs[findChoice(resourceTabs, string(s.resource))].Text
+	return fmt.Sprintf("%s %s on %s", resource, measure.Percent(s.share), s.at.Local().Format("Mon 2 Jan 15:04"))
+}
+
+func (s *scarcity) keepHigher(other scarcity) {
+	if other.share > s.share || math.IsNaN(s.share) {
+		*s = other
+	}
+}
+
+// listScarcities returns one for each step of the past and the future.
+func listScarcities(loads *api.Loads, host *api.Load) (steps []scarcity) {
+	if len(host.Curves) == 0 {
+		return nil
+	}
+
+	current := len(host.Curves[0].Past) - 1
+	for step := range 2*current + 1 {
+		at := loads.From.Add(time.Duration(float64(step) * loads.StepS * float64(time.Second)))
+		highest := scarcity{share: math.NaN()}
+		for _, c := range host.Curves {
+			load := c.Expected.At(step - current)
+			if step < current && !c.IsPastOfAllPools {
+				load = c.Past[step]
+			}
+			if c.Limit > 0 && !math.IsNaN(load) && findChoice(resourceTabs, string(c.Resource)) >= 0 {
+				highest.keepHigher(scarcity{load / c.Limit, c.Resource, at})
+			}
+		}
+		steps = append(steps, highest)
+	}
+	return steps
+}
+
+func drawStrip(loads *api.Loads, host *api.Load) *strip {
+	steps := listScarcities(loads, host)
+	s := &strip{}
+	peak, ofRun := scarcity{share: math.NaN()}, scarcity{}
+
+	for first := 0; first < len(steps); first += stripSteps {
+		ofCell := scarcity{share: math.NaN()}
+		for _, step := range steps[first:min(len(steps), first+stripSteps)] {
+			ofCell.keepHigher(step)
+		}
+		peak.keepHigher(ofCell)
+
+		if len(s.Cells) == 0 || ofCell.findClass() != ofRun.findClass() {
+			s.Cells, ofRun = append(s.Cells, stripCell{X: tenth(100 * float64(first) / float64(len(steps)))}), ofCell
+		}
+		ofRun.keepHigher(ofCell)
+
+		cell := &s.Cells[len(s.Cells)-1]
+		cell.Width = tenth(min(100, 100*float64(first+stripSteps)/float64(len(steps))) - cell.X)
+		cell.Class, cell.Text = ofRun.findClass(), ofRun.describe()
+	}
+
+	s.About = "Highest load of both weeks: " + peak.describe()
+	s.Link = linkToWeeks(host.Name, peak.resource)
+	return s
+}
+
+// nextShortage is the first overload of the coming week.
+type nextShortage struct {
+	Text, Link string
+	IsForecast bool
+}
+
+// findNextShortage says whether that is a forecast, or only a repetition of the last week.
+func findNextShortage(loads *api.Loads, now time.Time) nextShortage {
+	var first scarcity
+	var host *api.Load
+	hasForecast := false
+	for i := range loads.Items {
+		steps := listScarcities(loads, &loads.Items[i])
+		coming := steps[len(steps)/2:]
+		hasForecast = hasForecast || slices.ContainsFunc(coming[min(1, len(coming)):], func(s scarcity) bool { return !math.IsNaN(s.share) })
+
+		step := slices.IndexFunc(coming, func(s scarcity) bool { return s.share >= projection.FullShare })
+		if step >= 0 && (host == nil || coming[step].at.Before(first.at)) {
+			first, host = coming[step], &loads.Items[i]
+		}
+	}
+
+	switch {
+	case !hasForecast:
+		return nextShortage{Text: "There is too little history for an outlook on the coming week."}
+	case host == nil:
+		return nextShortage{Text: "No overload is expected in the coming week, as far as limits and history are known."}
+	}
+
+	index := findChoice(resourceTabs, string(first.resource))
+	limit := fmt.Sprintf("%s of its %s limit", measure.Percent(first.share), api.RunwayTrend{Resource: first.resource}.Name())
+	next := nextShortage{Link: linkToWeeks(host.Name, first.resource), IsForecast: first.at.Before(host.Curves[index].RepeatsFrom)}
+	switch {
+	case !first.at.After(now):
+		next.Text = host.Name + " reaches " + limit + " within this hour."
+	case next.IsForecast:
+		next.Text = host.Name + " is forecast to reach " + limit + " in the hour from " + display.Clock(first.at, now) + "."
+	default:
+		next.Text = "If the last week repeats, " + host.Name + " reaches " + limit + " on " + first.at.Local().Format("Mon 2 Jan") + "."
+	}
+	return next
+}
+
+func linkToWeeks(host string, resource api.Resource) string {
+	return hostLink(host) + "?span=week&resource=" + string(resource) + "#forecast"
+}

@@ -1,0 +1,169 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"headroom/internal/projection"
+	"headroom/planner/internal/risk"
+)
+
+// ProjectLoad returns the scenarios by which the host decides, as curves over time. Of several disks or uplinks, it returns
+// the one with the highest peak. parts has the share of each group of VMs in those curves.
+// Its types are internal: other programs use GET /history/load.
+func (h Host) ProjectLoad(now time.Time, groups ...[]VMID) (whole projection.Load, parts []projection.Load) {
+	h = h.withYieldingCores().WithAssumedDemand()
+	h.sums = nil // they lack the resources without a limit
+
+	p := projector{host: &h, now: now, sum: h.emptyRiskHost()}
+	p.addAllVMs()
+	p.horizon = max(h.forecastHorizon(h.forecastGrid()), h.Lookahead)
+	p.near = sumAllResources(&h)
+	if far, hasDay := h.withFarForecasts(); hasDay {
+		p.far = new(sumAllResources(&far))
+	}
+
+	var bounds [risk.Resources]risk.Bound
+	var highest [risk.Resources]float64
+	for b := range p.sum.Bounds() {
+		curve := p.newCurve(b, &p.sum.Demand)
+		share := curve.FindPeak().Load / b.Limit
+		if bounds[b.Resource].Limit == 0 || share > highest[b.Resource] {
+			whole[b.Resource], bounds[b.Resource], highest[b.Resource] = curve, b, share
+		}
+	}
+
+	for _, group := range groups {
+		parts = append(parts, p.projectGroup(group, bounds))
+	}
+	return whole, parts
+}
+
+// projector has the sums of one call of ProjectLoad.
+type projector struct {
+	host    *Host
+	now     time.Time
+	horizon time.Duration
+	// sum has a limit for each resource. isUnlimited marks those that are made up.
+	sum         risk.Host
+	isUnlimited [risk.Resources]bool
+	demands     []risk.Demand // of each VM
+	// near and far give the spread of the forecasts. far is nil while no VM has a forecast of its next day.
+	near resourceLoads
+	far  *resourceLoads
+}
+
+func (p *projector) addAllVMs() {
+	for r := range risk.Resources {
+		if p.sum.IsLimited(r) && hasBound(&p.sum, r) {
+			continue
+		}
+		p.isUnlimited[r], p.sum.Limits[r], p.sum.Channels[r] = true, maxScenario, nil
+	}
+
+	for i := range p.host.VMs {
+		vm := &p.host.VMs[i]
+		whole := vm.completeScenarios(p.now, p.host.Lookahead)
+		counted := vm.localScenarios(whole)
+		for r, isUnlimited := range p.isUnlimited {
+			if isUnlimited {
+				counted[r] = whole[r]
+			}
+		}
+
+		p.demands = append(p.demands, counted)
+		if !p.host.isArriving(vm.ID) {
+			p.sum.AddDemand(counted, 1)
+		}
+	}
+}
+
+func hasBound(h *risk.Host, r risk.Resource) bool {
+	for b := range h.Bounds() {
+		if b.Resource == r {
+			return true
+		}
+	}
+	return false
+}
+
+// completeScenarios is scenarios with the history of the resources that are not forecast. Their latest demand goes on.
+func (vm *VM) completeScenarios(now time.Time, lookahead time.Duration) risk.Demand {
+	d := vm.scenarios(now, lookahead)
+	for r := range risk.Resources {
+		seen := vm.Observed.ofResource(r)
+		var present float32
+		switch {
+		case len(d[r].Ahead) > 0:
+			continue
+		case seen.Now.Known:
+			present = toScenario(seen.Now.Demand)
+		case r == risk.Memory && vm.Resident > 0:
+			present = toScenario(float64(vm.Resident))
+		case len(seen.Past) > 0:
+			present = seen.Past[len(seen.Past)-1]
+		default:
+			continue
+		}
+
+		d[r].Ahead = slices.Repeat([]float32{present}, risk.AheadSteps)
+		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, present)
+	}
+	return vm.Routes.withFlows(d)
+}
+
+// sumAllResources is sumLoads with the resources that have no limit.
+func sumAllResources(h *Host) resourceLoads {
+	sum := newResourceLoads(h.forecastGrid(), risk.Limits{1, 1, 1, 1})
+	for i := range h.VMs {
+		sum.addSigned(h.VMs[i].wholeDemandsIn(new([risk.Resources]Demand)), 1)
+	}
+	return sum
+}
+
+func (p *projector) projectGroup(group []VMID, bounds [risk.Resources]risk.Bound) (part projection.Load) {
+	sum := p.sum.Emptied()
+	for i := range p.host.VMs {
+		if slices.Contains(group, p.host.VMs[i].ID) {
+			sum.AddDemand(p.demands[i], 1)
+		}
+	}
+
+	for r, b := range bounds {
+		part[r] = p.newCurve(b, &sum.Demand)
+	}
+	return part
+}
+
+func (p *projector) newCurve(b risk.Bound, d *risk.Demand) projection.Curve {
+	c := projection.Curve{At: p.now, Pool: b.Name(), Horizon: p.horizon}
+	if !p.isUnlimited[b.Resource] {
+		c.Limit = b.Limit
+	}
+
+	s := b.LoadOf(d)
+	if len(s.Ahead) == 0 {
+		return c
+	}
+	c.IsKnown, c.Present, c.Week = true, float64(s.Ahead[risk.Present]), s.History
+	c.Near = p.near.addSpread(b.Resource, p.horizon, s.Ahead[risk.Near])
+
+	for step := 0; p.far != nil && step < risk.FarSteps; step++ {
+		c.Day = append(c.Day, p.far.addSpread(b.Resource, time.Duration(step)*projection.DayStep, s.Ahead[risk.FirstFar+step]))
+	}
+	return c
+}
+
+// addSpread gives a scenario the 90th percentile of the whole resource's forecast for some time ahead, in proportion.
+func (s *resourceLoads) addSpread(r risk.Resource, ahead time.Duration, expected float32) projection.Estimate {
+	e := projection.Estimate{Expected: float64(expected), High: float64(expected)}
+	if s.grid.n == 0 {
+		return e
+	}
+
+	step := s.loads[r].Step(min(s.grid.n-1, int(ahead/s.grid.step)))
+	if mean := step.Mean(); mean > 0 {
+		e.High += max(0, p90(step)-mean) * min(1, e.Expected/mean)
+	}
+	return e
+}

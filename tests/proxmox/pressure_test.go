@@ -1,0 +1,119 @@
+package proxmox
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent"
+	"headroom/agent/api"
+	"headroom/internal/agentless"
+	"headroom/internal/incidenttext"
+	"headroom/internal/verdict"
+)
+
+func TestPressureCountsOnlyOnAFullNodeAndBelowTheOwnLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Standalone{Nodes: 3, Guests: 21, Version: 9, HasOverload: true}.buildCluster()
+		throttled, elsewhere := c.guests[103], c.guests[101]
+		throttled.cores, throttled.meanCPU, throttled.dailySwing, throttled.ownPressure = 4, 0.25, 0, 60
+		throttled.config["cores"], throttled.config["cpulimit"] = 4, 1
+		elsewhere.ownPressure = 40
+
+		r, err := c.assessWithoutAgents(t.Context(), month)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := r.Report.Assessment.Incidents
+		if len(found) != 1 {
+			t.Fatalf("want one incident: %+v", found)
+		}
+
+		i := &found[0]
+		isListed := func(name string) bool {
+			return slices.ContainsFunc(i.Guests, func(g api.SlowedGuest) bool { return g.Name == name })
+		}
+		if !i.From.Equal(c.overload.from) || !i.To.Equal(c.overload.to) || !isListed("vm100") || isListed("vm103") {
+			t.Errorf("%+v", i)
+		}
+		text := incidenttext.Describe(i)
+		if !strings.Contains(text, "on pve1 lost up to 35 % of their time to CPU contention for 120 minutes. Cause: batch used") {
+			t.Error(text)
+		}
+		if !slices.ContainsFunc(verdict.JudgeAgentlessRisks(&r, true).Causes, func(c api.VerdictCause) bool { return c.Code == api.CauseIncident }) {
+			t.Error("the incident is no risk")
+		}
+	})
+}
+
+func TestVersion8SaysThatItHasNoPressure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, err := Standalone{Nodes: 2, Guests: 8, Version: 8, HasOverload: true}.buildCluster().assessWithoutAgents(t.Context(), month)
+		if text := r.Findings.FindUnknown(agentless.SubjectPressure); err != nil || r.Findings.HasPressure || !strings.Contains(text, "from version 9 on") {
+			t.Errorf("%q: %v", text, err)
+		}
+	})
+}
+
+func TestAssessmentAnswersForDaysWithoutRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Standalone{Nodes: 3, Guests: 21, Version: 9, HasOverload: true}.buildCluster()
+		c.guests[105].config["tags"] = "prod;headroom.pin"
+		var requests atomic.Int64
+		handler := c.newHandler("pve1")
+		counted := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { requests.Add(1); handler.ServeHTTP(w, r) })
+
+		access := agentless.Access{URL: "pve1", Token: token, Transport: directTransport{counted}}
+		r, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, ReportPeriod: month, WantsSource: true, NoteProgress: func(string) {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := requests.Load()
+		time.Sleep(3 * day)
+
+		period := "from=" + r.Report.From.Format(time.RFC3339) + "&to=" + r.Report.At.Format(time.RFC3339)
+		client := &http.Client{Transport: directTransport{api.NewServer(r.Source, nil, discardLog).Handler()}}
+		for path, want := range map[string]string{
+			"/cluster":                       `"reference":"105"`,
+			"/cluster/plan":                  `"peaks"`,
+			"/cluster/rules":                 `"tag headroom.pin"`,
+			"/capacity":                      `"runway"`,
+			"/history/sizes":                 `"oversized":[{`,
+			"/history/load?span=week&vm=103": `"repeats_from"`,
+			"/history/incidents?" + period:   `"noisy-neighbour"`,
+			"/hosts/pve3/vms/vm105/rules/command?kind=anti-affinity&value=vm100":    `qm set 105 --tags 'prod;headroom.pin;headroom.anti-affinity.vm100'`,
+			"/hosts/pve3/vms/vm105/rules/command?kind=pin&remove=true":              `qm set 105 --tags prod"`,
+			"/hosts/pve1/vms/ct106/rules/command?kind=host&value=pve2&level=should": `pct set 106 --tags headroom.host.should.pve2`,
+		} {
+			if body := readBody(t, client, "http://headroom/v1"+path); !strings.Contains(body, want) {
+				t.Errorf("%s lacks %s: %.600s", path, want, body)
+			}
+		}
+		if requests.Load() != before {
+			t.Errorf("the cluster got %d further requests", requests.Load()-before)
+		}
+	})
+}
+
+var discardLog = slog.New(slog.DiscardHandler)
+
+func readBody(t *testing.T, client *http.Client, url string) string {
+	t.Helper()
+	response, err := client.Get(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
