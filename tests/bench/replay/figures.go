@@ -21,6 +21,7 @@ type figures struct {
 	recurringFigures
 	resourceFigures
 	answerFigures
+	listedFigures
 }
 
 // negligibleLoss is the least loss that enters a ratio, in core-seconds or VM-seconds. A baseline may lose nothing.

@@ -2,7 +2,7 @@
 // virtual time. One judge scores their migrations and those of simulated baselines against the true demand.
 //
 // `make bench-replay TRACES=DIR` runs it. DIR has the unpacked traces of recipes, whose names are its parts. With
-// -doc the command writes tests/bench/results/replay.md and replay-learned.md, each once its parts are measured.
+// -doc the command writes tests/bench/results/replay.md, replay-learned.md and replay-incidents.md, each once its parts are measured.
 // With -out, the parts of several runs add up. The last line is a JSON object; a figure that was not measured is null.
 package main
 
@@ -12,6 +12,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -33,6 +34,7 @@ type options struct {
 	hours, timing        int
 	incidentSeed         uint64
 	explain, skipsAgents bool
+	listedSites          *regexp.Regexp
 }
 
 // record is what one part has measured, and a line of the file of results.
@@ -45,12 +47,13 @@ type record struct {
 	Resource  *resourceResult  `json:",omitempty"`
 	Harmless  *harmlessResult  `json:",omitempty"`
 	Verdicts  []verdict        `json:",omitempty"`
+	Listed    []listedResult   `json:",omitempty"`
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
 
 func runBenchmark() {
-	var o options
+	o := options{listedSites: regexp.MustCompile("")}
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "`directory` of the unpacked traces")
 	flag.StringVar(&o.out, "out", "", "add each part to this `file`; page and figures cover the latest result of each part in it")
 	flag.IntVar(&o.hours, "hours", 24, "with less than 24, replay only the first `hours` of the sites that last a day or more")
@@ -58,6 +61,7 @@ func runBenchmark() {
 	flag.Uint64Var(&o.incidentSeed, "incident-seed", firstIncidentSeed, "the first `seed` of the incidents; use a lower one to develop the diagnosis")
 	flag.BoolVar(&o.explain, "explain", false, "print the agents' decisions, the true loss, and wrong diagnoses")
 	flag.BoolVar(&o.skipsAgents, "no-agents", false, "only draw the sites and score the baselines")
+	flag.TextVar(o.listedSites, "listed-sites", regexp.MustCompile(""), "in the part "+listedPart+", play only the sites that match this `expression`")
 	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
 	runner.Main(runner.Benchmark[figures]{Name: "replay", Title: "Replay through whole agents", Summary: pageSummary,
 		Parts: listParts(), KeepsResults: true, Measure: o.measure})
@@ -70,12 +74,12 @@ func listParts() (parts []string) {
 	for _, r := range resourceRecipes {
 		parts = append(parts, r.name)
 	}
-	return append(parts, harmlessPart, incidentsPart, resourceIncidentsPart)
+	return append(parts, harmlessPart, incidentsPart, resourceIncidentsPart, listedPart)
 }
 
 // isTrial reports whether the flags change what is measured.
 func (o *options) isTrial() bool {
-	return o.hours != 24 || o.timing != 0 || o.skipsAgents || o.incidentSeed != firstIncidentSeed
+	return o.hours != 24 || o.timing != 0 || o.skipsAgents || o.incidentSeed != firstIncidentSeed || o.listedSites.String() != ""
 }
 
 func (o *options) check() error {
@@ -87,7 +91,7 @@ func (o *options) check() error {
 	case o.timing < 0 || o.timing > timings:
 		return fmt.Errorf("-timing must be between 1 and %d", timings)
 	case o.out != "" && o.isTrial():
-		return errors.New("-out keeps only whole results; leave out -hours, -timing, -incident-seed and -no-agents")
+		return errors.New("-out keeps only whole results; leave out -hours, -timing, -incident-seed, -listed-sites and -no-agents")
 	}
 	return nil
 }
@@ -109,10 +113,19 @@ func (o *options) measure(ctx context.Context, run *runner.Run) (figures, error)
 	records := keepLatest(append(earlier, measured...))
 	run.LacksSections = len(records) < len(listParts()) || o.isTrial()
 	f := showRecords(run.Page, records)
+	doc := run.Doc
+	if err != nil || o.isTrial() {
+		doc = ""
+	}
+
+	var errListed error
+	if i := slices.IndexFunc(records, func(r record) bool { return r.Part == listedPart }); i >= 0 {
+		f.listedFigures, errListed = showIncidentLists(records[i], doc)
+	}
 	if err != nil || o.isTrial() {
 		return f, err
 	}
-	return f, writeLearnedPage(records, run.Doc)
+	return f, errors.Join(errListed, writeLearnedPage(records, doc))
 }
 
 // keepLatest returns the last record of each part, in the order of the parts.
@@ -177,6 +190,8 @@ func (o *options) measurePart(ctx context.Context, t *testing.T, part string) re
 		r.Verdicts = o.measureIncidents(ctx, t)
 	case part == resourceIncidentsPart:
 		r.Verdicts = o.measureResourceIncidents(ctx, t)
+	case part == listedPart:
+		r.Listed = o.measureIncidentLists(ctx, t)
 	default:
 		r.Resource = o.measureResourceSite(ctx, t, findResourceRecipe(part))
 	}

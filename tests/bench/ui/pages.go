@@ -18,8 +18,8 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/cmd/headroom/ui"
+	"headroom/internal/simcluster"
 	"headroom/tests/chromium"
-	"headroom/tests/simcluster"
 )
 
 const (
@@ -39,6 +39,19 @@ type site struct {
 
 // openSite serves the pages of an agent and opens the first one.
 func openSite(ctx context.Context, client *api.Client) (*site, error) {
+	s, err := openEmptySite(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Do(chromedp.Navigate(s.base), chromedp.WaitVisible("main h1")); err != nil {
+		s.stop()
+		return nil, err
+	}
+	return s, nil
+}
+
+// openEmptySite is openSite without any request to the agent.
+func openEmptySite(ctx context.Context, client *api.Client) (*site, error) {
 	server, link, err := ui.New(ui.Options{Client: client, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err != nil {
 		return nil, err
@@ -61,7 +74,12 @@ func openSite(ctx context.Context, client *api.Client) (*site, error) {
 		return nil, errors.Join(err, web.Close())
 	}
 	s := &site{Browser: b, requests: requests, base: "http://" + l.Addr().String(), stop: func() { stop(); _ = web.Close() }}
-	if err := b.Do(chromedp.Navigate(s.base+link), chromedp.WaitVisible("main h1")); err != nil {
+	login := fmt.Sprintf("fetch(%q).then((answer) => answer.ok)", link)
+	err = b.Do(chromedp.Navigate(s.base + "/icon.svg"))
+	if err == nil {
+		_, err = chromedp.Run(b, chromedp.Evaluate[bool](login, chromedp.EvalAwaitPromise))
+	}
+	if err != nil {
 		s.stop()
 		return nil, err
 	}
@@ -126,7 +144,8 @@ func measurePages(ctx context.Context, f *figures) (err error) {
 	if err != nil {
 		return err
 	}
-	pages := []string{"/", "/?span=day", "/?span=minutes", "/vms", "/vms?search=web", "/problems", "/do/cordon", "/do/return",
+	pages := []string{"/", "/?span=day", "/?span=minutes", "/vms", "/vms?search=web", "/problems", "/incidents", "/rules", "/plan",
+		"/do/cordon", "/do/return",
 		"/history", "/history/hosts/hv1", "/history/vms/" + vm, "/history/vms/" + vm + "/why?last=1h",
 		"/migrations", "/report", "/hosts/hv1", "/hosts/hv2", "/hosts/hv1/vms/" + vm,
 		"/hosts/hv1/decisions/" + decision, "/do/drain", "/do/undrain", "/do/pause", "/do/resume",
