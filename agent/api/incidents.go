@@ -33,7 +33,7 @@ type IncidentList struct {
 	Missing []SilentHost `json:"missing"`
 }
 
-// ClusterIncident is a period in which guests lost a tenth of their time or more to one resource of a host, or to one
+// ClusterIncident is a period in which guests lost 5 % of their time or more to one resource of a host, or to one
 // shared storage. A guest at its own limit is not part of it.
 type ClusterIncident struct {
 	From time.Time `json:"from"`

@@ -2433,7 +2433,7 @@ components:
       - overview
       type: object
     ClusterIncident:
-      description: ClusterIncident is a period in which guests lost a tenth of their time or more to one resource of a host, or to one shared storage. A guest at its own limit is not part of it.
+      description: ClusterIncident is a period in which guests lost 5 % of their time or more to one resource of a host, or to one shared storage. A guest at its own limit is not part of it.
       properties:
         from:
           format: date-time

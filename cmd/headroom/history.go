@@ -49,7 +49,7 @@ Lost time is the share of its time that a VM lost to contention; for a host, VM-
 Each line has the means of one step, and the peak of the CPU wait. --csv and --json have
 finer steps, and the peaks of all values.
 
---incidents lists the periods in which guests lost a tenth of their time or more, each with
+--incidents lists the periods in which guests lost 5 % of their time or more, each with
 its cause and headroom's response. It covers 7 days by default, and at most 31.`,
 		Example: `  headroom history web1 --since 7d
   headroom history hv1 --since 'yesterday 13:00' --until 'yesterday 15:00'

@@ -34,7 +34,8 @@ const listedMethod = "Each site runs in mode `advise`, so its overloads are not 
 	"if some VM lost a whole minute within ten of them.\n" +
 	"- It is **found** if a listed incident of that host overlaps it.\n" +
 	"- A listed incident is **false** if no VM of its hosts truly lost half a minute during it, or if it only repeats a true incident " +
-	"that another one has found. The rest are real, but milder than a true one."
+	"that another one has found. The rest are real, but milder than a true one.\n\n" +
+	"These definitions were fixed first. The list's thresholds were then lowered once, after a run on all of these sites, so none is held out."
 
 // listedFigures are part of the last line.
 type listedFigures struct {

@@ -14,7 +14,7 @@ const (
 	// maxPause is the longest calm time within one incident.
 	maxPause = 15 * time.Minute
 	// leastLoss is what an incident has cost at least one guest.
-	leastLoss = time.Minute
+	leastLoss = 40 * time.Second
 	// MaxGuests are listed for one incident.
 	MaxGuests = 20
 )

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// slowShare is the share of lost time from which a step is slow.
-	slowShare = 0.1
+	// slowShare is the share of lost time from which a step is slow. Five minutes hide a short loss of twice as much.
+	slowShare = 0.05
 	// limitShare of its own limit counts as having reached it.
 	limitShare = 0.9
 	// throttledShare is the share of a step at its own I/O limit from which a guest's loss to disks is its own.
