@@ -93,7 +93,7 @@ func TestPrintedAcceptanceLetsOneVMLeave(t *testing.T) {
 // Nothing is overloaded, and both guests are away from their pins.
 func TestPinOfProxLBMovesAGuestUnlessItIsIgnored(t *testing.T) {
 	simulate(t, equalNodes, func(s *simulation) {
-		s.startVMsWith(object{"tags": "plb_pin_h2"}, object{"tags": "plb_ignore;plb_pin_h1"})
+		s.startVMsWith(object{"tags": "plb_pin_H2"}, object{"tags": "plb_ignore;plb_pin_h1"})
 		s.setAllModes("auto")
 
 		s.expectNodes(30*time.Minute, "h2", "h0")

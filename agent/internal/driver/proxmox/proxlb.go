@@ -36,11 +36,12 @@ func (c *cluster) applyProxLB(dom *platform.Domain, g *guest, written map[string
 
 // translatePin allows one more node. ProxLB skips an unknown node; as a preference, that is listed as unmatched.
 func (c *cluster) translatePin(node string) api.Rule {
-	rule := api.Rule{Kind: "host", Level: "must", Value: node}
-	if _, exists := c.online[node]; !exists {
-		rule.Level = "should"
+	for known := range c.online {
+		if strings.EqualFold(known, node) { // Proxmox VE may store tags in lower case
+			return api.Rule{Kind: "host", Level: "must", Value: known}
+		}
 	}
-	return rule
+	return api.Rule{Kind: "host", Level: "should", Value: node}
 }
 
 // translateAntiAffinity follows ProxLB, which lets guests share a node if their group outnumbers the nodes.

@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,13 +40,17 @@ func readTags(tags string) map[string][]api.Rule {
 		}
 		kind, value, _ := strings.Cut(tag[len(tagPrefix):], ".")
 		r := api.Rule{Kind: kind, Value: value}
-		if level, name, _ := strings.Cut(value, "."); slices.Contains([]string{"must", "must-not", "should", "should-not"}, strings.ToLower(level)) {
+		if level, name, _ := strings.Cut(value, "."); isLevel(level) {
 			r.Level, r.Value = level, name
 		}
 		r.Value = strings.Replace(r.Value, "+", ":", 1)
 		written["tag "+tag] = []api.Rule{r}
 	}
 	return written
+}
+
+func isLevel(word string) bool {
+	return slices.Contains([]string{"must", "must-not", "should", "should-not"}, strings.ToLower(word))
 }
 
 // StoreRules fails, and gives the command that sets the tags: the token has no right to change a guest.
@@ -72,8 +77,9 @@ func subtractRules(m, other *platform.Metadata) []api.Rule {
 
 func formatTag(r api.Rule) string {
 	tag := tagPrefix + r.Kind
-	if r.Level != "" && r.Level != "must" {
-		tag += "." + r.Level
+	level := cmp.Or(r.Level, "must")
+	if first, _, _ := strings.Cut(r.Value, "."); level != "must" || isLevel(first) {
+		tag += "." + level
 	}
 	return tag + "." + strings.Replace(r.Value, ":", "+", 1)
 }
