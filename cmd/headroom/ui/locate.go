@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,6 +21,10 @@ func (s *Server) locateVM(ctx context.Context, likelyHost, name string) (host st
 	}
 
 	name = resolveReference(c, name)
+	if namesakes := listNamesakes(c, name); likelyHost == "" && len(namesakes) > 1 {
+		return "", vm, fmt.Errorf("%w: several guests are named %s; give one of these instead: %s", api.ErrConflict, name, strings.Join(namesakes, ", "))
+	}
+
 	isWanted := func(vm api.VM) bool { return vm.Name == name || vm.ID == name }
 	var candidates []string
 	if likelyHost != "" {
@@ -50,6 +55,18 @@ func (s *Server) locateVM(ctx context.Context, likelyHost, name string) (host st
 		}
 	}
 	return "", vm, err
+}
+
+// listNamesakes returns the vmid, or else the UUID, of each guest with a name.
+func listNamesakes(c *api.Cluster, name string) (found []string) {
+	for _, vm := range clustertext.ListVMs(c) {
+		if vm.Name == name {
+			found = append(found, cmp.Or(vm.Reference, vm.ID))
+		}
+	}
+
+	slices.Sort(found)
+	return slices.Compact(found) // a migrating guest may be listed twice
 }
 
 // resolveReference returns the UUID of the guest with a vmid, unless a guest has that as its name. It returns any other word as it is.

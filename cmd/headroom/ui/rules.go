@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/internal/natural"
@@ -140,7 +139,7 @@ func (s *Server) checkNewRule(r *http.Request, c *api.Cluster, body *rulesBody) 
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRuleNames(c, body.Rule); err != nil {
+	if err := checkRuleNames(c, vm.Name, body.Rule); err != nil {
 		return nil, err
 	}
 
@@ -159,24 +158,6 @@ func (s *Server) checkNewRule(r *http.Request, c *api.Cluster, body *rulesBody) 
 	p := pendingAction{name: actions.AddRule, action: actions.ByName[actions.AddRule], args: args, cluster: c}
 	question, err := s.newQuestion(r, &p, nil)
 	return &question, err
-}
-
-// checkRuleNames refuses a name that is only close to that of a running guest. Any other may be of a guest that is shut off.
-func checkRuleNames(c *api.Cluster, written api.Rule) error {
-	guests := listGuestNames(c)
-	for _, r := range actions.SplitRule(written) {
-		isKnown := slices.ContainsFunc(guests, func(name string) bool { return strings.EqualFold(name, r.Value) })
-		if !namesGuests(r.Kind) || isKnown || strings.Contains(r.Value, ":") {
-			continue
-		}
-
-		similar := names.Nearest(r.Value, guests)
-		if similar != "" {
-			return fmt.Errorf("%w: no running VM is named %q; did you mean %s? For a VM that is shut off, use `headroom rules add`",
-				api.ErrInvalid, r.Value, similar)
-		}
-	}
-	return nil
 }
 
 // findRuleChange asks the VM's host to check a change, and returns the command for it.

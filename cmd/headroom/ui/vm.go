@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -47,12 +48,18 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 		return page{}, err
 	}
 
-	body := vmBody{Host: host, HostLink: hostLink(host), VM: vm, NewRule: "/rules?vm=" + url.QueryEscape(vm.Name) + "#new"}
+	body := vmBody{Host: host, HostLink: hostLink(host), VM: vm}
 	for _, listed := range clustertext.ListVMs(frame.Cluster) {
 		if listed.ID == vm.ID {
 			body.Reference = listed.Reference
 		}
 	}
+
+	uniqueName := vm.Name
+	if len(listNamesakes(frame.Cluster, vm.Name)) > 1 {
+		uniqueName = cmp.Or(body.Reference, vm.ID)
+	}
+	body.NewRule = "/rules?vm=" + url.QueryEscape(uniqueName) + "#new"
 
 	ctx, cancel := limitPatience(r)
 	defer cancel()

@@ -1,0 +1,62 @@
+package ui
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/internal/rulekind"
+)
+
+// checkRuleNames refuses a new rule of a VM that would match nothing because of a typing error.
+func checkRuleNames(c *api.Cluster, vm string, written api.Rule) error {
+	for _, r := range actions.SplitRule(written) {
+		problem := ""
+		switch kind := rulekind.Find(r.Kind); {
+		case strings.Contains(r.Value, ":"): // a group or a zone
+		case kind.Subject == rulekind.VMs:
+			problem = findGuestProblem(c, vm, r.Value)
+		case kind.Subject == rulekind.Hosts && r.Value != "" && r.Value != kind.Implied && !isHostName(c, r.Value):
+			problem = fmt.Sprintf("no host is named %q", r.Value)
+		}
+
+		if problem != "" {
+			return fmt.Errorf("%w: %s", api.ErrInvalid, problem)
+		}
+	}
+	return nil
+}
+
+func isHostName(c *api.Cluster, name string) bool {
+	return slices.ContainsFunc(c.Hosts, func(h api.ClusterHost) bool { return strings.EqualFold(h.Name, name) })
+}
+
+// findGuestProblem accepts a name that resembles nothing, because it may be of a guest that is shut off.
+func findGuestProblem(c *api.Cluster, vm, other string) string {
+	guests, all := listGuestNames(c), clustertext.ListVMs(c)
+	isKnown := func(word string) bool {
+		return slices.ContainsFunc(guests, func(name string) bool { return strings.EqualFold(name, word) })
+	}
+	numbered := slices.IndexFunc(all, func(g clustertext.PlacedVM) bool { return hasReference(&g.OverviewVM, other) })
+	similar := names.Nearest(other, guests)
+
+	switch {
+	case strings.EqualFold(other, vm) && len(listNamesakes(c, vm)) < 2:
+		return "the rule names " + vm + " itself; name the other VM"
+	case isKnown(other):
+		return ""
+	case numbered >= 0:
+		return fmt.Sprintf("a rule needs the name of a VM, not its vmid; write %s", all[numbered].Name)
+	case isHostName(c, other):
+		return other + " is a host; choose the kind host, or name a VM"
+	case slices.ContainsFunc(strings.Fields(other), isKnown):
+		return fmt.Sprintf("no running VM is named %q; separate several names with commas", other)
+	case similar != "":
+		return fmt.Sprintf("no running VM is named %q; did you mean %s? For a VM that is shut off, use `headroom rules add`", other, similar)
+	}
+	return ""
+}
