@@ -152,7 +152,7 @@ func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.Cl
 func (s *assessment) listFindings(ctx context.Context) agentless.Findings {
 	out := agentless.Findings{Platform: s.recorded.Platform, Immobile: []agentless.ImmobileGuest{}, FullStorages: s.recorded.FullStorages}
 	out.Unknowns = append([]agentless.Unknown{}, s.recorded.Unknowns...)
-	out.HasPressure = s.recorded.Pressure.Step > 0
+	out.PressureLimits = s.recorded.PressureLimits
 	for _, h := range s.recorded.Hosts {
 		out.Hosts = append(out.Hosts, h.Name)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -107,8 +106,11 @@ func (c *planCmd) writeClusterPlan(w *tabwriter.Writer, p *api.ClusterPlan) {
 		plan.Steps.Note = ""
 	}
 
-	cli.WriteRow(w, strings.TrimSpace(plan.Summary+" "+plan.Benefit))
+	cli.WriteRow(w, plan.Summary)
 	writeLines(w, plan.Reasons)
+	if plan.Benefit != "" {
+		cli.WriteRow(w, plan.Benefit)
+	}
 	writeTables(w, plan.Steps, plan.Hosts)
 	if len(plan.Notes) > 0 {
 		cli.WriteRow(w)

@@ -56,13 +56,16 @@ type Findings struct {
 	Containers int             `json:"containers"`
 	Immobile   []ImmobileGuest `json:"cannot_migrate"`
 	Unknowns   []Unknown       `json:"unknowns"`
-	// HasPressure is true if a report has found pressure figures. Without them, incidents are unknown.
-	HasPressure bool `json:"has_pressure,omitempty"`
+	// PressureLimits says what the incidents of a report rest on. It is empty without pressure figures; incidents are then unknown.
+	PressureLimits string `json:"pressure_limits,omitempty"`
 	// Hosts includes those that could not be read.
 	Hosts []string `json:"hosts"`
 	// FullStorages are nearly full, and hold no disks of guests. The capacity has the others.
 	FullStorages []FullStorage `json:"full_storages,omitempty"`
 }
+
+// HasPressure reports whether incidents are known.
+func (f *Findings) HasPressure() bool { return f.PressureLimits != "" }
 
 // FullStorage has no Host if it is shared.
 type FullStorage struct {

@@ -55,8 +55,31 @@ func TestPressureCountsOnlyOnAFullNodeAndBelowTheOwnLimit(t *testing.T) {
 func TestVersion8SaysThatItHasNoPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := Standalone{Nodes: 2, Guests: 8, Version: 8, HasOverload: true}.buildCluster().assessWithoutAgents(t.Context(), month)
-		if text := r.Findings.FindUnknown(agentless.SubjectPressure); err != nil || r.Findings.HasPressure || !strings.Contains(text, "from version 9 on") {
+		if text := r.Findings.FindUnknown(agentless.SubjectPressure); err != nil || r.Findings.HasPressure() || !strings.Contains(text, "from version 9 on") {
 			t.Errorf("%q: %v", text, err)
+		}
+	})
+}
+
+func TestNodeWithoutStatisticsGivesNoAllClear(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := Standalone{Nodes: 3, Guests: 21, Version: 9, HasOverload: true}.buildCluster().newHandler("pve1")
+		blank := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/nodes/pve1/rrddata") {
+				_, _ = io.WriteString(w, `{"data":[]}`)
+				return
+			}
+			handler.ServeHTTP(w, r)
+		})
+
+		access := agentless.Access{URL: "pve1", Token: token, Transport: directTransport{blank}}
+		r, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, ReportPeriod: month, NoteProgress: func(string) {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		missing := r.Report.Assessment.Missing
+		if !slices.ContainsFunc(missing, func(h api.SilentHost) bool { return h.Host == "pve1" && strings.Contains(h.Problem, "no pressure") }) {
+			t.Errorf("%+v", missing)
 		}
 	})
 }
@@ -86,10 +109,12 @@ func TestAssessmentAnswersForDaysWithoutRequests(t *testing.T) {
 			"/capacity":                      `"runway"`,
 			"/history/sizes":                 `"oversized":[{`,
 			"/history/load?span=week&vm=103": `"repeats_from"`,
-			"/history/incidents?" + period:   `"noisy-neighbour"`,
-			"/hosts/pve3/vms/vm105/rules/command?kind=anti-affinity&value=vm100":    `qm set 105 --tags 'prod;headroom.pin;headroom.anti-affinity.vm100'`,
-			"/hosts/pve3/vms/vm105/rules/command?kind=pin&remove=true":              `qm set 105 --tags prod"`,
-			"/hosts/pve1/vms/ct106/rules/command?kind=host&value=pve2&level=should": `pct set 106 --tags headroom.host.should.pve2`,
+			"/hosts/pve3/vms":                `"name":"vm105"`,
+			"/hosts/pve3/vms/vm105/rules/command?kind=affinity&value=should.example": `headroom.affinity.must.should.example`,
+			"/history/incidents?" + period:                                           `"noisy-neighbour"`,
+			"/hosts/pve3/vms/vm105/rules/command?kind=anti-affinity&value=vm100":     `qm set 105 --tags 'prod;headroom.pin;headroom.anti-affinity.vm100'`,
+			"/hosts/pve3/vms/vm105/rules/command?kind=pin&remove=true":               `qm set 105 --tags prod"`,
+			"/hosts/pve1/vms/ct106/rules/command?kind=host&value=pve2&level=should":  `pct set 106 --tags headroom.host.should.pve2`,
 		} {
 			if body := readBody(t, client, "http://headroom/v1"+path); !strings.Contains(body, want) {
 				t.Errorf("%s lacks %s: %.600s", path, want, body)

@@ -24,6 +24,8 @@ type Cluster struct {
 	FullStorages  []agentless.FullStorage
 	Year          levels.Year
 	Pressure      Pressure
+	// PressureLimits says what the Pressure cannot show.
+	PressureLimits string
 	// Disconnect keeps the driver from sending further requests.
 	Disconnect func()
 }
@@ -32,6 +34,8 @@ type Cluster struct {
 type Pressure struct {
 	Since time.Time
 	Step  time.Duration
+	// Lacking names the hosts whose guests have no such figures, although others do.
+	Lacking []string
 }
 
 // Host is an agent's HostReader, Store and Journal. Call SetHistory once it is filled.
@@ -52,7 +56,7 @@ type Host struct {
 
 	demand           Tiers[Cores]
 	busy, guestsBusy Tiers[Threads]
-	allocated        Series[float64]
+	allocated, used  Series[float64]
 }
 
 // Guest has the statistics of a running guest.
@@ -87,8 +91,9 @@ func (h *Host) SetHistory(now time.Time, cpu CPU) {
 		h.demand = subtractOwn(cpu.ConvertThreads(cpu.Busy), h.OwnCores)
 	}
 
-	h.allocated = NewSeries(now, 0.0)
+	h.allocated, h.used = NewSeries(now, 0.0), NewSeries(now, 0.0)
 	for _, g := range h.Guests {
+		h.used.addKnown(g.UsedMiB)
 		h.allocated.addKnown(g.AllocatedMiB)
 	}
 }

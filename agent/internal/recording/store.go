@@ -56,6 +56,8 @@ func (h *Host) findSeries(k history.Key, from time.Time) (means, peaks Series[fl
 		means = h.demand.chooseSeries(from)
 	case k.VM == history.HostKey && k.Signal == history.CPUUsed:
 		means = h.guestsBusy.chooseSeries(from)
+	case k.VM == history.HostKey && k.Signal == history.Memory:
+		means = h.used
 	case k.VM == history.MachineKey && k.Signal == history.CPUUsed:
 		means = h.busy.chooseSeries(from)
 	case k.VM == history.MachineKey && k.Signal == history.Memory:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
 )
 
@@ -17,6 +18,10 @@ import (
 func (s *Server) askFrontCharts(c *api.Cluster, body *clusterBody, query url.Values) *loadRequest {
 	host, resource, at := body.Headline.Host, body.Headline.Resource, body.Headline.At
 	body.IsChartFirst = host != "" && len(body.Problems)+len(body.Slowed) == 0
+
+	if slowed := clustertext.ListSlowed(c); host == "" && len(slowed) > 0 {
+		host, resource, at = slowed[0].Host, clustertext.FindScarcest(slowed[0].Loss), time.Now()
+	}
 
 	var first []string
 	for _, m := range listOutgoing(c) {

@@ -76,6 +76,10 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 func (s *Server) addHostHistory(r *http.Request, body *hostBody, c *api.Cluster) {
 	host := body.Host.Host
 	f := focus{api.ResourceCPU, s.chooseSpan(c, time.Time{})}
+	slowed := clustertext.ListSlowed(c)
+	if i := slices.IndexFunc(slowed, func(vm clustertext.PlacedVM) bool { return vm.Host == host.Name }); i >= 0 {
+		f = focus{clustertext.FindScarcest(slowed[i].Loss), s.chooseSpan(c, time.Now())}
+	}
 	if short := host.Overview.Contention; short != nil {
 		f = focus{api.Resource(short.Resource), s.chooseSpan(c, short.At)}
 	}

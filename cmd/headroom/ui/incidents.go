@@ -66,8 +66,10 @@ func (s *Server) awaitIncidents(ctx context.Context, a *answer[api.IncidentList]
 
 	v := incidentView{Summary: historytext.SummariseIncidents(&list, guest, "in the last "+period.Text), list: list,
 		Missing: historytext.DescribeMissing(list.Missing)}
-	if s.assessment != nil && !s.assessment.Findings.HasPressure {
+	if s.assessment != nil && !s.assessment.Findings.HasPressure() {
 		v.Summary = s.assessment.Findings.FindUnknown(agentless.SubjectPressure)
+	} else if s.assessment != nil && guest != "" && len(list.Incidents) == 0 {
+		v.Summary += " Only the times count in which its present node was full."
 	}
 
 	shown := list.Incidents[:min(lines, len(list.Incidents))]
@@ -121,14 +123,11 @@ func (s *Server) showIncidents(r *http.Request) (page, error) {
 	var shown []api.ClusterIncident
 	shown, body.Pager = cutPage(body.list.Incidents, query)
 	body.Table = historytext.TabulateIncidents(shown, "")
-	body.Method = "An incident is a period in which guests lost a tenth of their time or more, in steps of five minutes. " +
+	body.Method = "An incident is a period in which guests lost 5 % of their time or more, in steps of five minutes. " +
 		"A guest at its own limit does not count."
 
 	if s.assessment != nil {
-		body.Table, body.Method = body.Table.WithoutColumns("Response"), ""
-		if s.assessment.Findings.HasPressure {
-			body.Method = s.assessment.Findings.FindUnknown(agentless.SubjectPressure)
-		}
+		body.Table, body.Method = body.Table.WithoutColumns("Response"), s.assessment.Findings.PressureLimits
 	}
 	return page{name: "incidents", Title: "Incidents", Frame: s.newFrame(c, "incidents"), Body: body}, nil
 }

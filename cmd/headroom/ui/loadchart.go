@@ -134,6 +134,9 @@ func (d *loadDrawer) describePresent() string {
 	if d.curve.Pool != "" {
 		parts = append(parts, d.curve.Pool)
 	}
+	if d.curve.Resource == api.ResourceMemory {
+		parts = append(parts, "used by guests")
+	}
 	if d.curve.Present != nil {
 		parts = append(parts, "now "+d.describeLoad(*d.curve.Present))
 	}

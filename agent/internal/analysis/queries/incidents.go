@@ -74,6 +74,9 @@ func (s *Service) Incidents(ctx context.Context, name string, p api.Period) (api
 	list := api.IncidentList{From: p.From.UTC(), To: p.To.UTC(), StepS: usage.CoarseStep.Seconds(), Missing: missing}
 	if s.opts.Recorded != nil {
 		list.StepS = s.opts.Recorded.Step.Seconds()
+		for _, host := range s.opts.Recorded.Lacking {
+			list.Missing = append(list.Missing, api.SilentHost{Host: host, Problem: "its statistics have no pressure figures, so its incidents are unknown"})
+		}
 	}
 
 	for _, a := range answers {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -201,6 +202,9 @@ func (s *Service) drawHost(frame curves.Frame, moves []api.LoadMove) (out hostCu
 	if err != nil {
 		return out, err
 	}
+	if s.opts.Recorded != nil {
+		restoreGaps(history.Measured)
+	}
 	out.Curves = frame.NewCurves(history.Measured, &whole)
 
 	memory, disk, network := &out.Curves[1], &out.Curves[2], &out.Curves[3]
@@ -210,6 +214,19 @@ func (s *Service) drawHost(frame curves.Frame, moves []api.LoadMove) (out hostCu
 
 	out.addDepartures(frame, whole, destinations, parts)
 	return out, nil
+}
+
+// restoreGaps removes the zeros that a recording has for the guests' CPU while their host has no statistics.
+func restoreGaps(host usage.Columns) {
+	own := host[api.MetricHostCPU].Mean
+	for _, metric := range []api.Metric{usage.MetricDemand, api.MetricCPU} {
+		means := host[metric].Mean
+		for step := range means {
+			if !usage.IsKnown(own.At(step)) {
+				means[step] = math.NaN()
+			}
+		}
+	}
 }
 
 // usesSeveralPools reports whether the VMs load more than one disk or uplink. Each has a channel for each of its measures.

@@ -69,6 +69,8 @@ type Options struct {
 type Recording struct {
 	Since time.Time
 	Step  time.Duration
+	// Lacking names the hosts that have no figures of lost time.
+	Lacking []string
 }
 
 // Service answers the local socket and other hosts. It is safe for concurrent use.

@@ -84,9 +84,7 @@ func ReadRemote(ctx context.Context, request agentless.Request) (*recording.Clus
 	}
 	if request.ReportPeriod > 0 { // last, because checkGrowth can use rough figures
 		out.Unknowns = append(out.Unknowns, r.discardRoughMemory(ctx)...)
-
-		pressure, limits := r.describePressure()
-		out.Pressure, out.Unknowns = pressure, append(out.Unknowns, limits)
+		r.describePressure(out)
 	}
 	out.Disconnect = s.disconnect
 	return out, managers, nil

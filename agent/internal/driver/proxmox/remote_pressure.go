@@ -46,6 +46,10 @@ func (n *remoteNode) recordPressure(out *recording.Guest, s guestStatistics, g *
 			busy = n.past.cpu.Busy.Month.At(at)
 		}
 
+		if math.IsNaN(float64(busy)) { // it is unknown whether the node was full
+			return math.NaN()
+		}
+
 		limit := min(r.CPUs.orNaN(), cmp.Or(quota, math.Inf(1)))
 		return toShare(r.CPUPressure, float64(busy) >= fullCPUShare*float64(n.status.CPU.CPUs) && float64(r.findBusy()) < ownLimitShare*limit)
 	}
@@ -63,25 +67,33 @@ func (n *remoteNode) recordPressure(out *recording.Guest, s guestStatistics, g *
 }
 
 // describePressure says since when the cluster has pressure figures, and what they cannot show.
-func (r *clusterReader) describePressure() (recording.Pressure, agentless.Unknown) {
+func (r *clusterReader) describePressure(out *recording.Cluster) {
 	var length time.Duration
 	for _, n := range r.nodes {
 		length = max(length, n.pressureLength)
 	}
 
 	if length == 0 {
-		return recording.Pressure{}, agentless.Unknown{Subject: agentless.SubjectPressure,
-			Text: "These statistics have no pressure figures, so slow guests and incidents are unknown. Proxmox VE records them from version 9 on."}
+		out.Unknowns = append(out.Unknowns, agentless.Unknown{Subject: agentless.SubjectPressure,
+			Text: "These statistics have no pressure figures, so slow guests and incidents are unknown. Proxmox VE records them from version 9 on."})
+		return
 	}
 
 	pressure := recording.Pressure{Since: r.began.Add(-length), Step: pressureStep}
+	for _, n := range r.nodes {
+		if n.Failure == nil && len(n.Guests) > 0 && n.pressureLength == 0 {
+			pressure.Lacking = append(pressure.Lacking, n.Name)
+		}
+	}
+
 	resolution := "30 minutes"
 	if step := r.findMonthStep(); step > maxRowStep && length > recording.WeekLength {
 		resolution += fmt.Sprintf(" (before the last week, of up to %.0f hours)", step.Hours())
 	}
 
-	return pressure, agentless.Unknown{Subject: agentless.SubjectPressure,
-		Text: "Incidents rest on each guest's CPU and memory pressure since " + pressure.Since.Local().Format(time.DateOnly) + ", in means of " + resolution +
-			", which hide a short overload. Pressure counts only while the guest's present node was full, and the guest below its own limit. " +
-			"Contention for disks and uplinks is not included."}
+	out.Pressure = pressure
+	out.PressureLimits = "Incidents rest on each guest's CPU and memory pressure since " + pressure.Since.Local().Format(time.DateOnly) +
+		", in means of " + resolution + ", which hide a short overload. " +
+		"Pressure counts only while the guest's present node was full, and the guest below its own limit. " +
+		"Contention for disks and uplinks is not included."
 }

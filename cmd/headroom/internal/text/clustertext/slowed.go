@@ -23,9 +23,10 @@ func ListSlowed(c *api.Cluster) []PlacedVM {
 }
 
 // NameScarcest names the resource to which a VM loses most time.
-func NameScarcest(loss *api.LostTime) string { return nameResource(string(findScarcest(loss))) }
+func NameScarcest(loss *api.LostTime) string { return nameResource(string(FindScarcest(loss))) }
 
-func findScarcest(loss *api.LostTime) api.Resource {
+// FindScarcest returns the resource to which a VM loses most.
+func FindScarcest(loss *api.LostTime) api.Resource {
 	scarcest, most := api.ResourceCPU, 0.0
 	for resource, share := range loss.Parts() {
 		if share > most {
@@ -46,7 +47,7 @@ func tellSlowed(c *api.Cluster, worst PlacedVM, now time.Time) Headline {
 		}
 		return Headline{Action: fmt.Sprintf("%s has migrated from %s to %s.", m.VMName, m.From, m.To), Detail: lost + "."}
 	}
-	return Headline{Trouble: lost + ".", Detail: "No migration is planned.", Host: worst.Host, Resource: findScarcest(worst.Loss), At: now}
+	return Headline{Trouble: lost + ".", Detail: "No migration is planned.", Host: worst.Host, Resource: FindScarcest(worst.Loss), At: now}
 }
 
 // findRecentCopy returns the latest migration from or to a host that may still show in the loss of its VMs, or nil.

@@ -48,7 +48,7 @@ func NewAgentlessReport(r *agentless.Result, rows int) Report {
 }
 
 func describeNoPressure(f *agentless.Findings) string {
-	if f.HasPressure {
+	if f.HasPressure() {
 		return "The guests' pressure figures show no incident."
 	}
 	return f.FindUnknown(agentless.SubjectPressure)
@@ -82,6 +82,9 @@ func ListAgentlessLimits(f *agentless.Findings) []string {
 		if !u.AffectsFailover {
 			limits = append(limits, u.Text)
 		}
+	}
+	if f.HasPressure() {
+		limits = append(limits, f.PressureLimits)
 	}
 	return append(limits,
 		"Guests count by their memory peaks of the last week, but a restarted VM with its full size. Shut-off guests do not count.",

@@ -122,7 +122,7 @@ func tabulatePlannedHosts(p *api.ClusterPlan) Table {
 		return t
 	}
 
-	t.Note = "A peak is the highest demand of the last week, the present and the next day's forecast."
+	t.Note = "A peak is the highest demand of the host's guests in the last week, at present and in the next day's forecast, wherever they ran."
 	for r, head := range []string{"CPU peak", "Memory peak", "Disk peak", "Uplink peak"} {
 		addIfKnown(head, func(h *api.PlannedHost) (_, _ *float64) {
 			if peak := listPeaks(h)[r]; peak != nil {
