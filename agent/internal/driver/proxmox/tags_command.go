@@ -42,7 +42,7 @@ func (m *Manager) FindRuleCommand(dom *platform.Domain, changed *platform.Metada
 	for _, r := range subtractRules(changed, &dom.Metadata) {
 		tag := formatTag(r)
 		if !validTag.MatchString(tag) {
-			return out, fmt.Errorf("%w: a tag cannot hold %q: use letters, digits and the signs _ - .", api.ErrInvalid, r.Value)
+			return out, fmt.Errorf("%w: a tag cannot hold %q: use letters, digits, dots, hyphens and underscores", api.ErrInvalid, r.Value)
 		}
 		tags = append(tags, tag)
 	}
