@@ -76,8 +76,8 @@ func changeCluster(v *visitor) {
 		v.click(".hosts a", "hv2")
 		v.click("main a", "Drain…")
 		v.confirm("button", "Drain")
-		v.see("#reboot", "do not reboot hv2: it is not empty yet") // its largest VM takes minutes
-		v.see("#drain", "[1-4] VMs? still here")
+		v.see("#reboot", "do not reboot hv2: it is not empty yet")
+		v.see("#drain", "Drain: 0 VMs still here, 0 migrating")
 
 		v.click("main a", "End the drain and return VMs")
 		v.confirm("button", "")
