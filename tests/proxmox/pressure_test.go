@@ -1,9 +1,12 @@
 package proxmox
 
 import (
+	"encoding/json"
 	"io"
 	"log/slog"
+	"math"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -73,13 +76,60 @@ func TestNodeWithoutStatisticsGivesNoAllClear(t *testing.T) {
 		})
 
 		access := agentless.Access{URL: "pve1", Token: token, Transport: directTransport{blank}}
-		r, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, ReportPeriod: month, NoteProgress: func(string) {}})
+		r, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, ReportPeriod: month, WantsSource: true, NoteProgress: func(string) {}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		missing := r.Report.Assessment.Missing
 		if !slices.ContainsFunc(missing, func(h api.SilentHost) bool { return h.Host == "pve1" && strings.Contains(h.Problem, "no pressure") }) {
 			t.Errorf("%+v", missing)
+		}
+	})
+}
+
+func TestChartOfANodeHasItsGapsAndItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := Standalone{Nodes: 2, Guests: 8, Version: 9}.buildCluster().newHandler("pve1")
+		gap := time.Now().Add(-3 * day)
+		withGap := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.HasSuffix(r.URL.Path, "/nodes/pve2/rrddata") {
+				handler.ServeHTTP(w, r)
+				return
+			}
+
+			var reply struct {
+				Data []map[string]float64 `json:"data"`
+			}
+			whole := httptest.NewRecorder()
+			r.Header.Del("Accept-Encoding")
+			handler.ServeHTTP(whole, r)
+			if err := json.NewDecoder(whole.Body).Decode(&reply); err != nil {
+				t.Error(err)
+			}
+			for _, row := range reply.Data {
+				if time.Unix(int64(row["time"]), 0).Sub(gap).Abs() < 6*time.Hour {
+					delete(row, "cpu")
+				}
+			}
+			_ = json.NewEncoder(w).Encode(reply) // the assessment reports a broken reply
+		})
+
+		access := agentless.Access{URL: "pve1", Token: token, Transport: directTransport{withGap}}
+		r, err := agent.AssessProxmox(t.Context(), agentless.Request{Access: access, ReportPeriod: month, WantsSource: true, NoteProgress: func(string) {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var loads api.Loads
+		client := &http.Client{Transport: directTransport{api.NewServer(r.Source, nil, discardLog).Handler()}}
+		if err := json.Unmarshal([]byte(readBody(t, client, "http://headroom/v1/history/load?span=week&host=pve2")), &loads); err != nil {
+			t.Fatal(err)
+		}
+
+		cpu, memory := loads.Items[0].Curves[0].Past, loads.Items[0].Curves[1].Past
+		step := int(gap.Sub(loads.From).Seconds() / loads.StepS)
+		if !math.IsNaN(cpu[step]) || !(cpu[step+24] > 0) || !(memory[step] > 0) {
+			t.Errorf("%v cores in the gap, %v a day later, and %v MiB", cpu[step], cpu[step+24], memory[step])
 		}
 	})
 }
