@@ -39,19 +39,26 @@ type site struct {
 
 // openSite serves the pages of an agent and opens the first one.
 func openSite(ctx context.Context, client *api.Client) (*site, error) {
-	s, err := openEmptySite(ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.Do(chromedp.Navigate(s.base), chromedp.WaitVisible("main h1")); err != nil {
-		s.stop()
-		return nil, err
-	}
-	return s, nil
+	return startSite(ctx, client, func(s *site, link string) error {
+		return s.Do(chromedp.Navigate(s.base+link), chromedp.WaitVisible("main h1"))
+	})
 }
 
-// openEmptySite is openSite without any request to the agent.
+// openEmptySite is openSite without any request to the agent. It logs in from the icon, for which the browser
+// reports a missing favicon.
 func openEmptySite(ctx context.Context, client *api.Client) (*site, error) {
+	return startSite(ctx, client, func(s *site, link string) error {
+		if err := s.Do(chromedp.Navigate(s.base + "/icon.svg")); err != nil {
+			return err
+		}
+
+		login := fmt.Sprintf("fetch(%q).then((answer) => answer.ok)", link)
+		_, err := chromedp.Run(s.Browser, chromedp.Evaluate[bool](login, chromedp.EvalAwaitPromise))
+		return err
+	})
+}
+
+func startSite(ctx context.Context, client *api.Client, logIn func(s *site, link string) error) (*site, error) {
 	server, link, err := ui.New(ui.Options{Client: client, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err != nil {
 		return nil, err
@@ -74,12 +81,7 @@ func openEmptySite(ctx context.Context, client *api.Client) (*site, error) {
 		return nil, errors.Join(err, web.Close())
 	}
 	s := &site{Browser: b, requests: requests, base: "http://" + l.Addr().String(), stop: func() { stop(); _ = web.Close() }}
-	login := fmt.Sprintf("fetch(%q).then((answer) => answer.ok)", link)
-	err = b.Do(chromedp.Navigate(s.base + "/icon.svg"))
-	if err == nil {
-		_, err = chromedp.Run(b, chromedp.Evaluate[bool](login, chromedp.EvalAwaitPromise))
-	}
-	if err != nil {
+	if err := logIn(s, link); err != nil {
 		s.stop()
 		return nil, err
 	}
