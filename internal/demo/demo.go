@@ -47,7 +47,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		err = errors.Join(err, c.Close())
 	}()
 
-	credentials, err := c.prepare(ctx)
+	credentials, err := c.prepareAgents(ctx)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -76,8 +76,8 @@ func (c *cluster) tellMigrations(ctx context.Context, o Options) {
 	}
 }
 
-// prepare starts the cluster, and returns the path of an operator's credentials as soon as the greeting's commands work.
-func (c *cluster) prepare(ctx context.Context) (string, error) {
+// prepareAgents starts the cluster, and returns the path of an operator's credentials as soon as the greeting's commands work.
+func (c *cluster) prepareAgents(ctx context.Context) (string, error) {
 	if err := c.start(ctx); err != nil {
 		return "", err
 	}

@@ -48,7 +48,7 @@ func TestGreetingsCommandsWorkAtOnceAndAfterTheMigrations(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	credentials, err := c.prepare(t.Context())
+	credentials, err := c.prepareAgents(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

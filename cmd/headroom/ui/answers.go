@@ -37,19 +37,19 @@ func (s *Server) askLoads(q api.LoadQuery, version string) *answer[api.Loads] {
 	if q.Span == api.SpanHour {
 		lifetime = hourLifetime
 	}
-	return s.recent.loads.ask(q.Encode()+version, lifetime, func(ctx context.Context) (api.Loads, error) { return s.opts.Client.Loads(ctx, q) })
+	return s.recent.loads.findOrLoad(q.Encode()+version, lifetime, func(ctx context.Context) (api.Loads, error) { return s.opts.Client.Loads(ctx, q) })
 }
 
 // askIncidents takes the UUID of a guest, or "" for all.
 func (s *Server) askIncidents(vm string, back time.Duration) *answer[api.IncidentList] {
-	return s.recent.incidents.ask(incidentQuery{vm, back}, historyLifetime, func(ctx context.Context) (api.IncidentList, error) {
+	return s.recent.incidents.findOrLoad(incidentQuery{vm, back}, historyLifetime, func(ctx context.Context) (api.IncidentList, error) {
 		now := s.findPresent()
 		return s.opts.Client.Incidents(ctx, vm, api.Period{From: now.Add(-back), To: now})
 	})
 }
 
 func (s *Server) askSizes() *answer[api.SizeFindings] {
-	return s.recent.sizes.ask(struct{}{}, sizesLifetime, s.opts.Client.SizeFindings)
+	return s.recent.sizes.findOrLoad(struct{}{}, sizesLifetime, s.opts.Client.SizeFindings)
 }
 
 // awaitSizes returns the findings of each guest by its UUID.
@@ -68,7 +68,7 @@ func (s *Server) askRules() *answer[api.RuleReport] {
 	if s.findNotice(time.Now()) != "" {
 		lifetime = newRulesLifetime
 	}
-	return s.recent.rules.ask(struct{}{}, lifetime, func(ctx context.Context) (api.RuleReport, error) { return s.opts.Client.CheckRules(ctx, "") })
+	return s.recent.rules.findOrLoad(struct{}{}, lifetime, func(ctx context.Context) (api.RuleReport, error) { return s.opts.Client.CheckRules(ctx, "") })
 }
 
 // findPresent returns now, or for an assessment when it was made.

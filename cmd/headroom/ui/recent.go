@@ -45,8 +45,8 @@ type answer[V any] struct {
 	at    time.Time
 }
 
-// ask starts load unless its answer is younger than lifetime. It does not wait.
-func (c *recentCache[K, V]) ask(key K, lifetime time.Duration, load func(context.Context) (V, error)) *answer[V] {
+// findOrLoad starts load unless its answer is younger than lifetime. It does not wait.
+func (c *recentCache[K, V]) findOrLoad(key K, lifetime time.Duration, load func(context.Context) (V, error)) *answer[V] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.entries[key] == nil && (c.entries == nil || len(c.entries) >= maxCached) {

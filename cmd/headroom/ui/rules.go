@@ -99,15 +99,15 @@ func (s *Server) showRules(r *http.Request) (page, error) {
 	report, err := s.askRules().await(r.Context())
 	body.Gap, body.Silent = newGap("The list of rules", err), report.Silent
 	all := listRules(report.Rules, "", "", s.newReach(c))
-	body.summarise(all, err == nil && len(report.Silent) == 0)
+	body.setSummary(all, err == nil && len(report.Silent) == 0)
 	body.Rules, body.Pager = cutPage(all, query)
 
 	body.Guests, body.Hosts = listGuestNames(c), actions.ListDestinations(c, "")
 	return page{name: "rules", Title: "Rules", Frame: s.newFrame(c, "rules"), Body: body}, nil
 }
 
-// summarise also puts the rules with a warning first.
-func (b *rulesBody) summarise(lines []ruleLine, isComplete bool) {
+// setSummary also puts the rules with a warning first.
+func (b *rulesBody) setSummary(lines []ruleLine, isComplete bool) {
 	faulty := slices.DeleteFunc(slices.Clone(lines), func(l ruleLine) bool { return l.Warning() == "" })
 	fine := slices.DeleteFunc(slices.Clone(lines), func(l ruleLine) bool { return l.Warning() != "" })
 	copy(lines, slices.Concat(faulty, fine))
