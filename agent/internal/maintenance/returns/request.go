@@ -87,7 +87,8 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 		for _, m := range list.Items {
 			isUnderWay := m.Role == string(migration.RoleSource) && m.Ended == nil
 			isListed := slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM })
-			if (departures.HasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed && m.Cause != records.CauseManager {
+			isOfDrain := !m.Started.After(until) || m.Purpose == api.Purpose(planner.CauseDrain)
+			if (departures.HasMoved(&m) || isUnderWay) && isOfDrain && !isListed && m.Cause != records.CauseManager {
 				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
 			}
 		}
@@ -151,21 +152,47 @@ func (s *Returner) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		progress := time.Now()
-		position := 0
-		for _, vm := range s.Return().VMs {
-			isDeleted := false
-			s.awaitReturn(ctx, &vm, &progress, func(a returnAnswer) {
-				isDeleted = a.IsDeleted
-				r.noteAnswer(position, vm.Host, a)
-			})
-			if !isDeleted {
-				position++
-			}
-		}
+
+		s.awaitReturns(ctx, 0)
+		asked := len(s.Return().VMs)
+		s.addLateVMs(ctx)
+		s.awaitReturns(ctx, asked)
+
 		r.mu.Lock()
 		r.state.Running = false
 		r.mu.Unlock()
+	}
+}
+
+// awaitReturns asks for the VMs of the list from a position on.
+func (s *Returner) awaitReturns(ctx context.Context, position int) {
+	progress := time.Now()
+	for _, vm := range s.Return().VMs[position:] {
+		isDeleted := false
+		s.awaitReturn(ctx, &vm, &progress, func(a returnAnswer) {
+			isDeleted = a.IsDeleted
+			s.requests.noteAnswer(position, vm.Host, a)
+		})
+		if !isDeleted {
+			position++
+		}
+	}
+}
+
+// addLateVMs adds those that have left since the list was made: a drain may start a migration while it is being ended.
+func (s *Returner) addLateVMs(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, listTime)
+	defer cancel()
+	all, _ := s.listAwayVMs(ctx) // another return finds what is missed
+
+	s.requests.mu.Lock()
+	defer s.requests.mu.Unlock()
+	state := &s.requests.state
+	for _, vm := range all {
+		isListed := slices.ContainsFunc(state.VMs, func(listed api.ReturningVM) bool { return listed.VM == vm.VM })
+		if !isListed && len(state.VMs) < api.MaxList {
+			state.VMs = append(state.VMs, vm)
+		}
 	}
 }
 

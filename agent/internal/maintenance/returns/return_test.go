@@ -23,3 +23,20 @@ func TestOnlyVMsOfTheAskingHostReturn(t *testing.T) {
 		}
 	})
 }
+
+// A drain may start its last migration while it is being ended.
+func TestVMThatLeavesDuringTheReturnComesBackToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hv := servicestest.Start(t, nil, []planner.VM{servicestest.NewVM("early", 1), servicestest.NewVM("late", 1)})
+		hv[1].NoteArrival(&planner.Need{VM: "early", Home: planner.Home{Host: "hv1"}})
+		if _, err := hv[0].BeginReturn(); err != nil {
+			t.Fatal(err)
+		}
+
+		hv[1].NoteArrival(&planner.Need{VM: "late", Home: planner.Home{Host: "hv1"}})
+		time.Sleep(3 * time.Hour)
+		if got := hv[0].Return(); got.Running || len(got.VMs) != 2 || got.VMs[1].VM != "late" {
+			t.Errorf("the return is %+v", got)
+		}
+	})
+}
