@@ -2,7 +2,6 @@ package socket
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/internal/analysis/usage"
 	"headroom/planner"
 )
 
@@ -23,19 +23,10 @@ func readEarlierUse(store Store, h *planner.Host, fullShare float64, r *api.Repo
 	if until.Sub(r.From) < minEarlierUse {
 		return nil, nil
 	}
-	cores := map[int64]float64{} // by Unix time
-	for i := range h.VMs {
-		read := func(signal history.Signal) ([]history.Point, error) {
-			return store.Range(history.Key{VM: string(h.VMs[i].ID), Signal: signal}, r.From, until, reportStep)
-		}
-		demand, errDemand := read(history.CPUDemand)
-		used, errUsed := read(history.CPUUsed) // what `headroom import` writes
-		if err := errors.Join(errDemand, errUsed); err != nil {
-			return nil, fmt.Errorf("read the history of %s: %w", h.VMs[i].Name, err)
-		}
-		for _, p := range addUnwaited(nil, demand, used) {
-			cores[p.At.Unix()] += p.Cores
-		}
+
+	cores, err := sumEarlierCores(store, h.VMs, r.From, until)
+	if err != nil {
+		return nil, err
 	}
 	if time.Duration(len(cores))*step < minEarlierUse {
 		return nil, nil
@@ -50,4 +41,31 @@ func readEarlierUse(store Store, h *planner.Host, fullShare float64, r *api.Repo
 		}
 	}
 	return use, nil
+}
+
+// sumEarlierCores returns the demand of some VMs together, by Unix time. Their use stands in where only that is known,
+// as after `headroom import`.
+func sumEarlierCores(store Store, vms []planner.VM, from, until time.Time) (map[int64]float64, error) {
+	signals := []history.Signal{history.CPUDemand, history.CPUUsed}
+	points := map[history.Signal][]history.Point{}
+	cores := map[int64]float64{}
+	for i := range vms {
+		if err := usage.ReadSignals(store, points, string(vms[i].ID), signals, from, until, reportStep); err != nil {
+			return nil, fmt.Errorf("read the history of %s: %w", vms[i].Name, err)
+		}
+
+		demand := points[history.CPUDemand]
+		for _, p := range demand {
+			cores[p.At.Unix()] += p.Mean
+		}
+		for _, p := range points[history.CPUUsed] {
+			for len(demand) > 0 && demand[0].At.Before(p.At) {
+				demand = demand[1:]
+			}
+			if len(demand) == 0 || demand[0].At.After(p.At) {
+				cores[p.At.Unix()] += p.Mean
+			}
+		}
+	}
+	return cores, nil
 }

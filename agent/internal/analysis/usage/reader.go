@@ -177,7 +177,7 @@ func (r Reader) readTable(id string, marker history.Signal, g Grid, step time.Du
 	from, to := g.From.Truncate(step).Add(-step), g.End().Add(step) // the outer points show whether the edges are complete
 	points := pointBuffers.Get().(pointsBySignal)
 	defer pointBuffers.Put(points)
-	if err := r.readSignals(points, id, slices.Collect(maps.Keys(signals)), from, to, step); err != nil {
+	if err := ReadSignals(r.Store, points, id, slices.Collect(maps.Keys(signals)), from, to, step); err != nil {
 		return Table{}, fmt.Errorf("read the history of %s: %w", id, err)
 	}
 	s := newResampler(g, step, r.Interval, points[marker])
@@ -192,12 +192,13 @@ func (r Reader) readTable(id string, marker history.Signal, g Grid, step time.Du
 	return table, nil
 }
 
-func (r Reader) readSignals(points pointsBySignal, id string, signals []history.Signal, from, to time.Time, step time.Duration) error {
-	if batch, ok := r.Store.(batchStore); ok {
+// ReadSignals is history.Store.RangeSignals for any Store.
+func ReadSignals(store Store, points map[history.Signal][]history.Point, id string, signals []history.Signal, from, to time.Time, step time.Duration) error {
+	if batch, ok := store.(batchStore); ok {
 		return batch.RangeSignals(points, id, signals, from, to, step)
 	}
 	for _, signal := range signals {
-		stored, err := r.Store.Range(history.Key{VM: id, Signal: signal}, from, to, step)
+		stored, err := store.Range(history.Key{VM: id, Signal: signal}, from, to, step)
 		if err != nil {
 			return err
 		}
