@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -262,7 +263,17 @@ var capacityRoutes = []route{{
 	pattern: "GET /capacity", access: forReaders,
 	id: "capacity", summary: "N+1 check: whether the cluster can tolerate the failure of each host and zone for a week",
 	handler: answerCall(RoomSource.Capacity),
+}, {
+	pattern: "GET /capacity/failover", access: forReaders,
+	id: "checkFailover", summary: "The N+1 check without the search for spare hosts, which is slow in a large cluster",
+	failures: []int{404},
+	handler:  answerCall(failoverSource.CheckFailover),
 }, scenarioRoute}
+
+// failoverSource is a Source that checks N+1 alone.
+type failoverSource interface {
+	CheckFailover(ctx context.Context) (Capacity, error)
+}
 
 func parsePlaceQuery(request *http.Request) (r PlaceRequest, err error) {
 	values := request.URL.Query()
@@ -307,4 +318,13 @@ func (c *Client) Reservations(ctx context.Context) (Reservations, error) {
 // Capacity says whether the cluster's VMs fit without one of its hosts or zones.
 func (c *Client) Capacity(ctx context.Context) (Capacity, error) {
 	return askCapacity[Capacity](ctx, c, "/capacity", nil)
+}
+
+// CheckFailover is Capacity without Surplus, and so is quicker. An agent up to 0.8.0 is asked for the whole answer.
+func (c *Client) CheckFailover(ctx context.Context) (Capacity, error) {
+	capacity, err := askCapacity[Capacity](ctx, c, "/capacity/failover", nil)
+	if errors.Is(err, ErrNotFound) {
+		return c.Capacity(ctx)
+	}
+	return capacity, err
 }

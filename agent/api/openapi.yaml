@@ -126,6 +126,20 @@ paths:
           description: OK
       summary: 'N+1 check: whether the cluster can tolerate the failure of each host and zone for a week'
       x-access: readers
+  /v1/capacity/failover:
+    get:
+      operationId: checkFailover
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Capacity'
+          description: OK
+        "404":
+          $ref: '#/components/responses/Error'
+      summary: The N+1 check without the search for spare hosts, which is slow in a large cluster
+      x-access: readers
   /v1/capacity/what-if:
     get:
       operationId: capacityIf

@@ -18,6 +18,14 @@ func (s *Source) CapacityIf(ctx context.Context, scenario api.Scenario) (api.Cap
 	return s.addVerdicts(s.failover.CapacityIf(ctx, scenario))
 }
 
+// CheckFailover checks N+1 and the runway, and leaves out the spare hosts.
+func (s *Source) CheckFailover(ctx context.Context) (api.Capacity, error) {
+	if s.failover == nil {
+		return api.Capacity{}, fmt.Errorf("N+1 check: %w", api.ErrNotFound)
+	}
+	return s.addVerdicts(s.failover.CheckFailover(ctx))
+}
+
 // judgedRooms adds the verdicts to the capacity checks of a RoomSource.
 type judgedRooms struct {
 	api.RoomSource

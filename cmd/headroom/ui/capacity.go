@@ -17,8 +17,43 @@ import (
 	"headroom/internal/verdict"
 )
 
-// capacityPageTime is how long an answer is shown again while the page refreshes itself.
-const capacityPageTime = 30 * time.Second
+const (
+	// capacityPageTime is how long an answer is shown again while the page refreshes itself.
+	capacityPageTime = 30 * time.Second
+	// With more hosts than fewHosts, the search for spare ones can take seconds.
+	fewHosts = 12
+)
+
+// capacityScope says whether a page waits for the spare hosts.
+type capacityScope int
+
+const (
+	withSpareHosts capacityScope = iota
+	spareHostsFollow
+)
+
+func (s *Server) chooseCapacityScope(r *http.Request, c *api.Cluster) capacityScope {
+	if isNavigation(r) && len(c.Hosts) > fewHosts && s.assessment == nil {
+		return spareHostsFollow
+	}
+	return withSpareHosts
+}
+
+// askCapacity returns a gap for what the scope leaves out.
+func (scope capacityScope) askCapacity(ctx context.Context, client *api.Client) (api.Capacity, gap, error) {
+	if scope == withSpareHosts {
+		capacity, err := client.Capacity(ctx)
+		return capacity, gap{}, err
+	}
+
+	capacity, err := client.CheckFailover(ctx)
+	return capacity, newGap("The search for spare hosts", errPending), err
+}
+
+// lacks reports whether an answer with a gap is too little for the scope.
+func (scope capacityScope) lacks(spareHosts gap) bool {
+	return scope == withSpareHosts && spareHosts.IsPending
+}
 
 // capacityBody is the page about room: the answers that are always there, and those that were asked for.
 type capacityBody struct {
@@ -26,6 +61,7 @@ type capacityBody struct {
 	Hosts      []string // to choose from; empty: there is no choice
 	Members    []api.ClusterHost
 	Capacity   api.Capacity
+	SpareHosts gap
 	Runway     runwayView
 	IdleWatts  float64
 	Held       []reservationLine
@@ -38,6 +74,7 @@ type capacityBody struct {
 	PlaceProblem, PlanProblem, ScenarioProblem string
 
 	isAssessed bool
+	scope      capacityScope
 }
 
 // reservationLine is a reservation with its buttons.
@@ -66,11 +103,12 @@ func (s *Server) showCapacity(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	kept, form := &s.capacity, r.URL.Query()
+	scope := s.chooseCapacityScope(r, c)
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
-	if time.Since(kept.at) > capacityPageTime || form.Encode() != kept.body.Form.Encode() {
+	if time.Since(kept.at) > capacityPageTime || form.Encode() != kept.body.Form.Encode() || scope.lacks(kept.body.SpareHosts) {
 		body := capacityBody{Host: c.AskedBy, Members: c.Hosts, Form: form, MayChange: !s.opts.ReadOnly, IdleWatts: s.opts.IdleWatts,
-			isAssessed: s.assessment != nil}
+			isAssessed: s.assessment != nil, scope: scope}
 		if s.opts.Client.IsRemote() {
 			body.Host, body.Hosts = form.Get("host"), actions.ListDestinations(c, "")
 		}
@@ -130,7 +168,7 @@ func (b *capacityBody) askCapacity(ctx context.Context, client *api.Client) erro
 	if err != nil {
 		b.ScenarioProblem = strings.TrimPrefix(err.Error(), api.ErrInvalid.Error()+": ")
 	}
-	b.Capacity, err = client.Capacity(ctx)
+	b.Capacity, b.SpareHosts, err = b.scope.askCapacity(ctx, client)
 	return err
 }
 

@@ -43,6 +43,10 @@ func (tab offlineTab) readText(path string, form url.Values) string {
 		request = httptest.NewRequest(http.MethodPost, "http://localhost"+path, strings.NewReader(form.Encode()))
 		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
+	return tab.readAnswer(request)
+}
+
+func (tab offlineTab) readAnswer(request *http.Request) string {
 	request.AddCookie(tab.cookie)
 
 	reply := httptest.NewRecorder()

@@ -17,8 +17,9 @@ import (
 // reportBody is what the page of a report shows.
 type reportBody struct {
 	historytext.Report
-	Summary reportSummary
-	Style   template.CSS // only in a file of its own
+	Summary    reportSummary
+	SpareHosts gap
+	Style      template.CSS // only in a file of its own
 }
 
 const (
@@ -77,7 +78,7 @@ func (s *Server) showReport(r *http.Request) (page, error) {
 		return page{name: "report", Title: "Report", Frame: s.newFrame(c, "report"), Body: newAssessedReport(s.assessment)}, nil
 	}
 
-	report, err := s.reports.get(r.Context(), s.opts.Client)
+	report, err := s.reports.get(r.Context(), s.opts.Client, s.chooseCapacityScope(r, c))
 	if err != nil {
 		return page{}, err
 	}
@@ -86,22 +87,36 @@ func (s *Server) showReport(r *http.Request) (page, error) {
 
 // reportCache keeps the last report for a while.
 type reportCache struct {
-	mu   sync.Mutex // held while the agent asks the hosts
-	at   time.Time
-	last *reportBody
+	mu     sync.Mutex // held while the agent asks the hosts
+	at     time.Time
+	report api.ClusterReport
+	last   *reportBody
 }
 
-func (c *reportCache) get(ctx context.Context, client *api.Client) (*reportBody, error) {
+func (c *reportCache) get(ctx context.Context, client *api.Client, scope capacityScope) (*reportBody, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last != nil && time.Since(c.at) < reportPageTime {
+	isRecent := c.last != nil && time.Since(c.at) < reportPageTime
+	if isRecent && !scope.lacks(c.last.SpareHosts) {
 		return c.last, nil
 	}
-	r, err := client.ClusterReport(ctx, reportPageBack)
-	if err != nil {
-		return nil, err
+
+	var capacity api.Capacity
+	var spareHosts gap
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	checking.Go(func() { capacity, spareHosts, _ = scope.askCapacity(ctx, client) }) // without it, N+1 and the runway are unknown
+
+	if !isRecent {
+		report, err := client.ClusterReport(ctx, reportPageBack)
+		if err != nil {
+			return nil, err
+		}
+		c.at, c.report = time.Now(), report
 	}
-	capacity, _ := client.Capacity(ctx) // without it, the page calls N+1 and the runway unknown
-	c.at, c.last = time.Now(), new(newReportBody(&r, &capacity))
+
+	checking.Wait()
+	c.last = new(newReportBody(&c.report, &capacity))
+	c.last.SpareHosts = spareHosts
 	return c.last, nil
 }

@@ -48,13 +48,22 @@ func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
 
 // CapacityIf is Capacity after a change to the cluster, which must be normalized.
 func (s *Checker) CapacityIf(ctx context.Context, asked api.Scenario) (api.Capacity, error) {
+	return s.checkUncached(ctx, asked, withSpareHosts)
+}
+
+// CheckFailover is Capacity without the spare hosts.
+func (s *Checker) CheckFailover(ctx context.Context) (api.Capacity, error) {
+	return s.checkUncached(ctx, api.Scenario{}, withoutSpareHosts)
+}
+
+func (s *Checker) checkUncached(ctx context.Context, asked api.Scenario, scope queryScope) (api.Capacity, error) {
 	done, err := s.checking.Acquire(ctx)
 	if err != nil {
 		return api.Capacity{}, err
 	}
 	began := time.Now()
 	defer func() { time.AfterFunc(time.Since(began), done) }() // readers can keep the cluster busy only half of the time
-	return s.checkCapacity(ctx, asked, s.opts.GatherLevels, withSpareHosts)
+	return s.checkCapacity(ctx, asked, s.opts.GatherLevels, scope)
 }
 
 func describeCapacity(g *survey.Reports, losses *room.Losses, unplaced []room.Move) api.Capacity {

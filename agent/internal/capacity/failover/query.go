@@ -24,7 +24,7 @@ const (
 	answerTime = 55 * time.Second
 )
 
-// queryScope says whether an answer includes the spare hosts, which take a third of its time.
+// queryScope says whether an answer includes the spare hosts, which take most of its time in a large cluster.
 type queryScope int
 
 const (
@@ -93,9 +93,12 @@ func (s *Checker) checkCapacity(ctx context.Context, asked api.Scenario, gatherL
 		in.SettleAdvice = func(fresh runway.Advice) runway.Advice { return s.settleAdvice(ctx, fresh) }
 	}
 	out.Runway = s.computeRunway(ctx, q, out.Hosts, in)
-	if scope == withSpareHosts && len(out.Silent)+len(out.Unplaced) == 0 {
+	isComplete := len(out.Silent)+len(out.Unplaced) == 0
+	if isComplete {
 		out.Peaks = q.listPeaks()
 		out.Comeback = q.describeComeback()
+	}
+	if isComplete && scope == withSpareHosts {
 		out.Surplus = q.findSurplus(ctx, losses, s.opts.Hosts.ListSleepingNames())
 	}
 	out.Notes = slices.Concat(q.comparer.ListNotes(), s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1"), out.Notes)

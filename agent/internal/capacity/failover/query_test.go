@@ -71,6 +71,16 @@ func TestSlowSearchForSpareHostsLeavesTheRestKnown(t *testing.T) {
 	})
 }
 
+func TestFailoverCheckDoesNotWaitForSpareHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, began := startStallingHosts(t, "storage"), time.Now()
+		got, err := h.CheckFailover(t.Context())
+		if err != nil || !got.Fits || got.Runway == nil || got.Surplus != nil || time.Since(began) != 15*time.Second {
+			t.Errorf("after %v: %+v; error %v", time.Since(began), got, err)
+		}
+	})
+}
+
 func TestExpiredCheckAllowsNoOptionalMigration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := startStallingHosts(t, "sheet")

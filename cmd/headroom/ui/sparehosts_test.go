@@ -1,0 +1,62 @@
+package ui_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// largeAgent answers for 32 hosts, of which one is spare.
+type largeAgent struct {
+	recordingAgent
+	api.RoomSource
+}
+
+func (a *largeAgent) Cluster(context.Context, time.Duration) api.Cluster {
+	c := api.Cluster{At: time.Now(), AskedBy: "hv0"}
+	for i := range 32 {
+		c.Hosts = append(c.Hosts, api.ClusterHost{ID: fmt.Sprint(i), Name: fmt.Sprint("hv", i), Status: "alive", Overview: &api.Overview{}})
+	}
+	return c
+}
+
+func (a *largeAgent) ClusterReport(context.Context, time.Duration) api.ClusterReport {
+	return api.ClusterReport{At: time.Now()}
+}
+
+func (a *largeAgent) Reservations(context.Context) (api.Reservations, error) {
+	return api.Reservations{}, nil
+}
+
+func (a *largeAgent) CheckFailover(context.Context) (api.Capacity, error) {
+	return api.Capacity{Fits: true, Hosts: []api.Loss{{Name: "hv0", Fits: true}, {Name: "hv1", Fits: true}}}, nil
+}
+
+func (a *largeAgent) Capacity(ctx context.Context) (api.Capacity, error) {
+	c, err := a.CheckFailover(ctx)
+	c.Surplus = &api.Surplus{Always: []string{"hv7"}, HostHours: 168}
+	return c, err
+}
+
+func TestSpareHostsOfALargeClusterFollowThePage(t *testing.T) {
+	const pending, found = "The search for spare hosts follows", "could do without hv7"
+	for _, path := range []string{"/room", "/report"} {
+		tab := openOfflineTab(t, serveAgent(t, &largeAgent{}))
+		request := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil)
+		request.Header.Set("Sec-Fetch-Mode", "navigate")
+
+		first := tab.readAnswer(request)
+		if !strings.Contains(first, "N+1 OK") || !strings.Contains(first, pending) {
+			t.Errorf("%s opens as: %s", path, first)
+		}
+		if update := tab.readText(path, nil); !strings.Contains(update, found) || strings.Contains(update, pending) {
+			t.Errorf("%s is updated to: %s", path, update)
+		}
+	}
+}
