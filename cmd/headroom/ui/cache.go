@@ -90,14 +90,14 @@ func (s *Server) loadCluster(ctx context.Context) (*api.Cluster, error) {
 
 // pageKey keeps a page that may lack its slower parts apart from the whole one.
 type pageKey struct {
-	address      string
-	isNavigation bool
+	address     string
+	isFirstView bool
 }
 
 // sharePage lets all browsers that show an address share its requests to the agents.
 func (s *Server) sharePage(show pageFunc) pageFunc {
 	return func(r *http.Request) (page, error) {
-		key := pageKey{r.URL.RequestURI(), isNavigation(r)}
+		key := pageKey{r.URL.RequestURI(), isFirstView(r)}
 		return s.shown.get(r.Context(), key, func(ctx context.Context) (page, error) { return show(r.WithContext(ctx)) })
 	}
 }

@@ -33,7 +33,7 @@ const (
 )
 
 func (s *Server) chooseCapacityScope(r *http.Request, c *api.Cluster) capacityScope {
-	if isNavigation(r) && len(c.Hosts) > fewHosts && s.assessment == nil {
+	if isFirstView(r) && len(c.Hosts) > fewHosts && s.assessment == nil {
 		return spareHostsFollow
 	}
 	return withSpareHosts

@@ -18,12 +18,17 @@ const (
 // errPending means that an answer has not arrived yet.
 var errPending = errors.New("the hosts have not answered yet")
 
-// isNavigation is false for the updates of pages/live.js and for programs, which wait for the whole page.
+// isNavigation is false for the updates of pages/live.js and for programs, which get no placeholder.
 func isNavigation(r *http.Request) bool { return r.Header.Get("Sec-Fetch-Mode") == "navigate" }
+
+// isFirstView is also true for the update that replaces a placeholder. Such a page may lack its slower parts.
+func isFirstView(r *http.Request) bool {
+	return isNavigation(r) || r.Header.Get("Headroom-First-View") != ""
+}
 
 // limitPatience returns the context in which a page waits for its slower parts.
 func limitPatience(r *http.Request) (context.Context, context.CancelFunc) {
-	if isNavigation(r) {
+	if isFirstView(r) {
 		return context.WithTimeout(r.Context(), partPatience)
 	}
 	return context.WithCancel(r.Context())

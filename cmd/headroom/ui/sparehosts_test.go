@@ -46,10 +46,10 @@ func (a *largeAgent) Capacity(ctx context.Context) (api.Capacity, error) {
 
 func TestSpareHostsOfALargeClusterFollowThePage(t *testing.T) {
 	const pending, found = "The search for spare hosts follows", "could do without hv7"
-	for _, path := range []string{"/room", "/report"} {
+	for path, header := range map[string]string{"/room": "Sec-Fetch-Mode", "/report": "Headroom-First-View"} {
 		tab := openOfflineTab(t, serveAgent(t, &largeAgent{}))
 		request := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil)
-		request.Header.Set("Sec-Fetch-Mode", "navigate")
+		request.Header.Set(header, "navigate")
 
 		first := tab.readAnswer(request)
 		if !strings.Contains(first, "N+1 OK") || !strings.Contains(first, pending) {

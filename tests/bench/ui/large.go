@@ -123,40 +123,52 @@ func fillLargeHistory(store *history.Store, host int) error {
 // timeLargePages opens each page in a web UI that has cached nothing.
 func timeLargePages(ctx context.Context, c *simcluster.Cluster, f *figures) (string, error) {
 	var table strings.Builder
-	table.WriteString("| page | appears, in s | is complete, in s | gaps |\n| --- | --: | --: | --: |\n")
+	table.WriteString("| page | first paint, in s | answers, in s | is complete, in s | gaps |\n| --- | --: | --: | --: | --: |\n")
 	f.LargePageSeconds, f.LargeCompleteSeconds = new(0.0), new(0.0)
 
 	for _, path := range []string{"/", "/problems", "/incidents", "/vms", "/vms/web1", "/hosts/hv1", "/plan", "/rules", "/history",
 		"/history/vms/web1", "/migrations", "/room", "/report"} {
-		appears, complete, gaps, err := timeLargePage(ctx, c.Hosts[0].Client, path)
+		t, err := timeLargePage(ctx, c.Hosts[0].Client, path)
 		if err != nil {
 			return "", fmt.Errorf("page %s: %w", path, err)
 		}
 
-		fmt.Fprintf(&table, "| `%s` | %.1f | %.1f | %d |\n", path, appears, complete, gaps)
-		*f.LargePageSeconds, *f.LargeCompleteSeconds = max(*f.LargePageSeconds, appears), max(*f.LargeCompleteSeconds, complete)
+		fmt.Fprintf(&table, "| `%s` | %.1f | %.1f | %.1f | %d |\n", path, t.paint, t.answer, t.complete, t.gaps)
+		*f.LargePageSeconds, *f.LargeCompleteSeconds = max(*f.LargePageSeconds, t.answer), max(*f.LargeCompleteSeconds, t.complete)
 	}
 	return table.String(), nil
 }
 
-// timeLargePage returns two times in seconds, and how often the page says that data is missing.
-func timeLargePage(ctx context.Context, client *api.Client, path string) (appears, complete float64, gaps int, _ error) {
+// pageTimes are in seconds. gaps is how often the complete page says that data is missing.
+type pageTimes struct {
+	paint, answer, complete float64
+	gaps                    int
+}
+
+func timeLargePage(ctx context.Context, client *api.Client, path string) (t pageTimes, _ error) {
 	s, err := openEmptySite(ctx, client)
 	if err != nil {
-		return 0, 0, 0, err
+		return t, err
 	}
 	defer s.stop()
 
 	began := time.Now()
 	millis, _, err := s.visit(path)
 	if err != nil {
-		return 0, 0, 0, err
+		return t, err
 	}
-	if err := s.Do(chromedp.WaitNotPresent(".pending")); err != nil {
-		return 0, 0, 0, err
-	}
+	t.paint = millis / 1000
 
-	complete = time.Since(began).Seconds()
-	gaps, err = chromedp.Run(s.Context, chromedp.Evaluate[int](`document.body.innerText.split(/is missing|Not possible/).length - 1`))
-	return millis / 1000, complete, gaps, err
+	if err := s.Do(chromedp.WaitNotPresent(".pending.lead")); err != nil {
+		return t, err
+	}
+	t.answer = time.Since(began).Seconds()
+
+	if err := s.Do(chromedp.WaitNotPresent(".pending")); err != nil {
+		return t, err
+	}
+	t.complete = time.Since(began).Seconds()
+
+	t.gaps, err = chromedp.Run(s.Context, chromedp.Evaluate[int](`document.body.innerText.split(/is missing|Not possible/).length - 1`))
+	return t, err
 }

@@ -68,8 +68,9 @@ func measure(ctx context.Context, run *runner.Run) (f figures, err error) {
 
 const largeMethod = "32 whole agents run in one process, on simulated hosts with 8 days of CPU history and 64 incidents. They sample every 10 s, and " +
 	"plan once a minute. They share this machine's CPUs, so work that hosts would do side by side is done in turn. " +
-	"Each page is opened once, in a web UI that has cached nothing. A page appears with what has arrived, or as a notice that the hosts are being asked, " +
-	"and then completes itself. A gap is a host or a part that the complete page calls missing. The requests are counted for three minutes " +
+	"Each page is opened once, in a web UI that has cached nothing. Its first paint may be a notice that the hosts are being asked. " +
+	"It answers once it has its verdict and tables, and is complete once its slower parts have followed: charts, size advice and spare hosts. " +
+	"A gap is a host or a part that the complete page calls missing. The requests are counted for three minutes " +
 	"on the front page with its chart of an hour; release 0.8.0 asked each host twelve times a minute."
 
 const method = `- The 1,000 hosts are simulated, and their connections are real: each answers over a new TLS connection with certificates on both ends. One client asks the socket of one agent. The answers are as large as those of hosts with 20 VMs. Both ends of each connection are on one machine. It is the best of 5 attempts.
@@ -104,7 +105,7 @@ func (f *figures) table() string {
 		{"page loads per minute, ten browsers", f.PagesOfTen},
 		{"requests to agents per minute, two browsers", f.RequestsOfTwo},
 		{"requests to agents per minute, ten browsers", f.RequestsOfTen},
-		{"slowest page of 32 hosts appears, in s", f.LargePageSeconds},
+		{"slowest page of 32 hosts answers, in s", f.LargePageSeconds},
 		{"slowest page of 32 hosts is complete, in s", f.LargeCompleteSeconds},
 		{"requests for an open page of 32 hosts / those of 0.8.0", f.LargeRequestsRatio},
 		{"report of 30 days, in s", f.ReportSeconds},

@@ -11,7 +11,8 @@ async function update() {
   const wasPlaceholder = document.title.startsWith("Loading");
   const offline = document.getElementById("offline");
   try {
-    const answer = await fetch(location.origin + location.pathname + location.search, { signal: AbortSignal.timeout(65000) });
+    const headers = wasPlaceholder ? { "Headroom-First-View": "1" } : {};
+    const answer = await fetch(location.origin + location.pathname + location.search, { headers, signal: AbortSignal.timeout(65000) });
     if (answer.status === 401) { // the login was removed; further requests would count as failed logins
       isLoggedOut = true;
       document.body.replaceChildren("Your login is no longer valid. Reload the page to log in again.");
@@ -61,6 +62,7 @@ for (const event of ["pagehide", "popstate"]) addEventListener(event, endProgres
 window.navigation?.addEventListener("navigateerror", endProgress);
 
 (async () => {
+  if (document.title.startsWith("Loading")) await update();
   if (document.querySelector(".pending")) await update();
   while (!isLoggedOut) {
     await new Promise((done) => setTimeout(done, every - performance.now() % every + 10));
