@@ -2,88 +2,162 @@ package main
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 
+	"gonum.org/v1/gonum/stat"
+
+	"headroom/tests/bench/report"
 	"headroom/tests/bench/workload"
 )
 
-const headlineText = "The share of the loss without migrations that a policy prevents, in percent, over all contended sites of this page. " +
-	"The baseline is the fixed one, but for recurring load the best one in hindsight."
+const headlineText = "What the VMs lose with headroom, divided by what they lose with the baseline: below 1 is a win. " +
+	"Each ratio is a geometric mean over sites and timings, and a loss of less than a minute counts as one. " +
+	"If the losses differ by less than that minute for each site, or the timings disagree on the winner, the verdict is a tie."
 
-// siteLoss is what the VMs of a site, or of several, lose under each policy.
-type siteLoss struct {
-	isHeldOut              bool
-	none, agents, baseline float64
+// duel is headroom against the baseline on one site in one timing.
+type duel struct {
+	site            string
+	isHeldOut       bool
+	timing          int
+	ours, theirs    float64 // lost time
+	ourMigrations   int
+	theirMigrations int
 }
 
-func (l *siteLoss) addLoss(other siteLoss) {
-	l.none += other.none
-	l.agents += other.agents
-	l.baseline += other.baseline
+func (d duel) lossRatio() float64 { return lossRatio(d.ours, d.theirs) }
+
+func (d duel) migrationRatio() float64 {
+	return float64(max(1, d.ourMigrations)) / float64(max(1, d.theirMigrations))
 }
 
-// headline has the losses of all sites by their kind. No kind can be left out of its table.
+// duels are those of one kind of site.
+type duels []duel
+
+func (all duels) keep(isKept func(duel) bool) duels {
+	return slices.DeleteFunc(slices.Clone(all), func(d duel) bool { return !isKept(d) })
+}
+
+func (all duels) keepHeldOut() duels { return all.keep(func(d duel) bool { return d.isHeldOut }) }
+
+// findMean returns the geometric mean of a ratio; nil without any duel.
+func (all duels) findMean(ratio func(duel) float64) *float64 {
+	if len(all) == 0 {
+		return nil
+	}
+
+	var ratios []float64
+	for _, d := range all {
+		ratios = append(ratios, ratio(d))
+	}
+	return new(stat.GeometricMean(ratios, nil))
+}
+
+// listGroupRatios returns the mean ratio of the losses for each value of a key.
+func listGroupRatios[K comparable](all duels, key func(duel) K) (ratios []float64) {
+	groups := map[K]duels{}
+	for _, d := range all {
+		groups[key(d)] = append(groups[key(d)], d)
+	}
+	for _, group := range groups {
+		ratios = append(ratios, *group.findMean(duel.lossRatio))
+	}
+	return ratios
+}
+
+func (all duels) listTimingRatios() []float64 {
+	return listGroupRatios(all, func(d duel) int { return d.timing })
+}
+
+func (all duels) sumDuels() (sum duel) {
+	for _, d := range all {
+		sum.ours += d.ours
+		sum.theirs += d.theirs
+		sum.ourMigrations += d.ourMigrations
+		sum.theirMigrations += d.theirMigrations
+	}
+	return sum
+}
+
+func (all duels) nameVerdict() string {
+	sum, timings := all.sumDuels(), all.listTimingRatios()
+	switch {
+	case math.Abs(sum.ours-sum.theirs) < negligibleLoss*float64(len(all)):
+	case slices.Max(timings) < 1:
+		return "win"
+	case slices.Min(timings) > 1:
+		return "loss"
+	}
+	return "tie"
+}
+
+func (all duels) formatRow() string {
+	sites, timings := listGroupRatios(all, func(d duel) string { return d.site }), all.listTimingRatios()
+	spread, heldOut := "one timing", "none"
+	if len(timings) > 1 {
+		spread = report.FormatRatio(slices.Min(timings)) + " to " + report.FormatRatio(slices.Max(timings))
+	}
+	if ratio := all.keepHeldOut().findMean(duel.lossRatio); ratio != nil {
+		heldOut = report.FormatRatio(*ratio)
+	}
+
+	sum, n := all.sumDuels(), float64(len(timings))
+	return fmt.Sprintf("%d | %s | %s | %s | %s | %s | %.0f | %.0f | %.0f | %.0f", len(sites), all.nameVerdict(),
+		report.FormatRatio(*all.findMean(duel.lossRatio)), spread, heldOut, report.FormatRatio(slices.Max(sites)),
+		sum.ours/n, sum.theirs/n, float64(sum.ourMigrations)/n, float64(sum.theirMigrations)/n)
+}
+
+// headline has the duels of all sites by their kind. No kind can be left out of its table.
 type headline struct {
 	kinds  []string
-	byKind map[string][]siteLoss
+	byKind map[string]duels
 }
 
-func (h *headline) addSite(kind string, loss siteLoss) {
+func (h *headline) addDuel(kind string, d duel) {
+	if h.byKind == nil {
+		h.byKind = map[string]duels{}
+	}
 	if h.byKind[kind] == nil {
 		h.kinds = append(h.kinds, kind)
 	}
-	h.byKind[kind] = append(h.byKind[kind], loss)
+	h.byKind[kind] = append(h.byKind[kind], d)
+}
+
+func (h *headline) showOn(page *report.Page, baselines string) {
+	var table strings.Builder
+	table.WriteString("| kind | sites | verdict | loss / the baseline's | range over timings | held out | worst site " +
+		"| lost | lost by the baseline | migrations | of the baseline |\n| --- | --: | --- |" + strings.Repeat(" --: |", 8) + "\n")
+	for _, kind := range h.kinds {
+		fmt.Fprintf(&table, "| %s | %s |\n", kind, h.byKind[kind].formatRow())
+	}
+	page.ShowSection("Against the baseline", headlineText+" "+baselines, table.String())
 }
 
 var cpuKinds = map[workload.Role]string{
 	workload.Tuning: "CPU", workload.HeldOut: "CPU", workload.Small: "CPU, small hosts", workload.Overloaded: "CPU, overloaded cluster",
 }
 
-func formatHeadline(results []*result, recurring []*recurringResult, resources []*resourceResult) string {
-	h := headline{byKind: map[string][]siteLoss{}}
-	for _, r := range results {
-		if r.Role != workload.Ordinary { // that one has no contention
-			isHeldOut := workload.FindRecipes(r.Name)[0].Role == workload.HeldOut
-			h.addSite(cpuKinds[r.Role], siteLoss{isHeldOut, r.None.Lost, r.Agents.Lost, r.Fixed.Lost})
-		}
-	}
-	for _, r := range recurring {
-		best := findBestBaseline(sumRecurring(recurring).Baselines)
-		h.addSite("CPU, recurring load", siteLoss{true, r.None.Lost, r.Agents.Lost, r.findBaseline(best.Name).Lost})
-	}
-	for _, r := range resources {
-		sum := r.sumTimings()
-		h.addSite(string(r.Kind), siteLoss{r.Role == workload.HeldOut, sum.None.Lost, sum.Agents.Lost, sum.Fixed.Lost})
-	}
-	var b strings.Builder
-	b.WriteString("| kind | sites | headroom | held out | worst site | baseline | baseline, held out | baseline, worst site | loss / the baseline's |\n")
-	b.WriteString("| --- | --: | --: | --: | --: | --: | --: | --: | --: |\n")
-	for _, kind := range h.kinds {
-		fmt.Fprintf(&b, "| %s | %s |\n", kind, formatKind(h.byKind[kind]))
-	}
-	return b.String()
+func newCPUDuel(site string, ours, theirs workload.Score) duel {
+	return duel{site: site, ours: ours.Lost, theirs: theirs.Lost, ourMigrations: ours.Migrations, theirMigrations: theirs.Migrations}
 }
 
-func formatKind(sites []siteLoss) string {
-	var all, heldOut siteLoss
-	for _, site := range sites {
-		all.addLoss(site)
-		if site.isHeldOut {
-			heldOut.addLoss(site)
+func showCPUHeadline(page *report.Page, results []*result, recurring []*recurringResult) {
+	var h headline
+	for _, r := range results {
+		if r.Role != workload.Ordinary { // that one has no contention
+			d := newCPUDuel(r.Name, r.Agents.Score, r.Fixed.Score)
+			d.isHeldOut = workload.FindRecipes(r.Name)[0].Role == workload.HeldOut
+			h.addDuel(cpuKinds[r.Role], d)
 		}
 	}
-	formatPolicy := func(lost func(siteLoss) float64) string {
-		worst := 100.0
-		for _, site := range sites {
-			worst = min(worst, preventedPercent(lost(site), site.none))
-		}
-		heldOutCell := "none"
-		if heldOut.none > 0 {
-			heldOutCell = fmt.Sprintf("%.1f", preventedPercent(lost(heldOut), heldOut.none))
-		}
-		return fmt.Sprintf("%.1f | %s | %.1f", preventedPercent(lost(all), all.none), heldOutCell, worst)
+
+	for _, r := range recurring {
+		best := findBestBaseline(sumRecurring(recurring).Baselines)
+		d := newCPUDuel(r.Name, r.Agents, r.findBaseline(best.Name).Score)
+		d.isHeldOut = true
+		h.addDuel("CPU, recurring load", d)
 	}
-	ours := formatPolicy(func(l siteLoss) float64 { return l.agents })
-	theirs := formatPolicy(func(l siteLoss) float64 { return l.baseline })
-	return fmt.Sprintf("%d | %s | %s | %.2f", len(sites), ours, theirs, lossRatio(all.agents, all.baseline))
+	h.showOn(page, "Losses are sums in core-seconds. The baseline is the fixed one, but for recurring load the best one in hindsight. "+
+		"[Memory, disk, network and SMT](replay-resources.md) have their own page.")
 }

@@ -3,24 +3,81 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
-	"strings"
+	"testing"
 	"time"
 
-	"headroom/tests/bench/report"
+	"headroom/internal/hostmodel"
 	"headroom/tests/sites"
 )
+
+// This file tells agents the limits that they would have learned in an earlier shortage, and that the baselines know.
 
 // limitsBlob is the name under which an agent stores its learned limits.
 const limitsBlob = "limits"
 
-// storedLimits is the part of that format that is about balloons.
+// storedLimits is a part of that format.
 type storedLimits struct {
-	Balloons struct {
-		Value     float64   `json:"value"`
-		ExpiresAt time.Time `json:"expires_at"`
-	} `json:"balloons"`
+	Balloons storedLimit              `json:"balloons,omitzero"`
+	Storages map[string]storedStorage `json:"storages,omitempty"`
+}
+
+type storedLimit struct {
+	Value       float64   `json:"value"`
+	ExpiresAt   time.Time `json:"expires_at"`
+	WriteShare  float64   `json:"write_share,omitempty"`
+	IsConfirmed bool      `json:"confirmed,omitempty"`
+}
+
+// storedStorage has the limits of requests, and leaves those of bytes unknown: no site has large requests.
+type storedStorage struct {
+	DeviceIDs    []string       `json:"device_ids"`
+	Reads        [2]storedLimit `json:"limits"`
+	Writes       [2]storedLimit `json:"write_limits"`
+	UsualLatency float64        `json:"usual_latency_s"`
+}
+
+var limitsExpireAt = epoch.AddDate(0, 0, 7)
+
+func (l storedLimits) storeOn(t *testing.T, host *sites.Host) {
+	text, err := json.Marshal(l)
+	if err == nil {
+		err = host.Store.PutBlob(limitsBlob, text)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// hasLimitToLearn is false for an uplink, whose port tells its speed.
+func (r resourceRecipe) hasLimitToLearn() bool { return r.kind == diskKind || r.balloonsAt > 0 }
+
+// listKnownLimits returns those of each host. balloonLimit is one that agents have learned on this site.
+func (s *resourceSite) listKnownLimits(balloonLimit float64) (all []storedLimits) {
+	for _, host := range s.hosts {
+		var limits storedLimits
+		if balloonLimit > 0 {
+			limits.Balloons = storedLimit{Value: balloonLimit, ExpiresAt: limitsExpireAt}
+		}
+		if s.kind == diskKind {
+			limits.Storages = s.describeDisks(host.Model)
+		}
+		all = append(all, limits)
+	}
+	return all
+}
+
+func (s *resourceSite) describeDisks(host *hostmodel.Host) map[string]storedStorage {
+	storages := map[string]storedStorage{}
+	for _, disk := range append(slices.Clone(host.MoreDisks), host.Disk) {
+		requests := min(disk.IOPS, disk.BytesPerSecond/s.requestBytes)
+		reads := storedLimit{Value: requests * diskDemandRequestBytes, ExpiresAt: limitsExpireAt, IsConfirmed: true}
+		writes := reads
+		writes.WriteShare = 1
+		storages[disk.Name] = storedStorage{DeviceIDs: []string{disk.Name}, Reads: [2]storedLimit{reads}, Writes: [2]storedLimit{writes},
+			UsualLatency: disk.Latency.Seconds()}
+	}
+	return storages
 }
 
 func readBalloonLimit(cluster *sites.Site) (lowest float64) {
@@ -38,61 +95,4 @@ func readBalloonLimit(cluster *sites.Site) (lowest float64) {
 		}
 	}
 	return lowest
-}
-
-func storeBalloonLimit(cluster *sites.Site, value float64) {
-	var limits storedLimits
-	limits.Balloons.Value = value
-	limits.Balloons.ExpiresAt = time.Now().Add(24 * time.Hour)
-	text, err := json.Marshal(limits)
-	if err != nil {
-		cluster.T.Fatal(err)
-	}
-	for _, host := range cluster.Hosts {
-		if err := host.Store.PutBlob(limitsBlob, text); err != nil {
-			cluster.T.Fatal(err)
-		}
-	}
-}
-
-const learnedText = "Lost VM-seconds / slow VM-minutes / migrations. The baseline is told where balloons inflate, and agents must learn it. " +
-	"In the second run, all hosts start with the limit that was learned in the first. [The replay](replay.md) has the sites, and counts the first encounter."
-
-// writeLearnedPage shows the sites with balloons. Once all of them are measured, it writes their page beside doc.
-func writeLearnedPage(records []record, doc string) error {
-	page := report.NewPage("Replay with a learned limit", pageSummary, "make bench-replay")
-	rows := ""
-	for _, recipe := range resourceRecipes {
-		if recipe.balloonsAt == 0 {
-			continue
-		}
-		i := slices.IndexFunc(records, func(r record) bool { return r.Part == recipe.name && r.Resource != nil })
-		if i < 0 {
-			doc = ""
-			continue
-		}
-		page.AddEarlierRuns(records[i].Took)
-		page.AddEarlierCommit(records[i].Commit)
-		rows += formatLearnedRows(records[i].Resource)
-	}
-	if rows == "" {
-		return nil
-	}
-	const head = "| site | without migrations | first encounter | limit learned | fixed baseline |\n| --- | --: | --: | --: | --: |\n"
-	page.ShowSection("Balloons", learnedText, head+rows)
-	if doc == "" {
-		return nil
-	}
-	return page.WriteFile(strings.TrimSuffix(doc, ".md") + "-learned.md")
-}
-
-func formatLearnedRows(r *resourceResult) (rows string) {
-	for _, c := range r.Timings {
-		learned := "no limit was learned"
-		if c.Learned != nil {
-			learned = c.Learned.String()
-		}
-		rows += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", r.Name, c.None, c.Agents, learned, c.Fixed)
-	}
-	return rows
 }

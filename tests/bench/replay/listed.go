@@ -23,7 +23,7 @@ import (
 
 const (
 	listedPart = "incident-list"
-	// listedHours is how much of a CPU site is played.
+	// listedHours is how much of a site is played at most.
 	listedHours = 8
 )
 
@@ -202,7 +202,9 @@ func (o *options) measureIncidentLists(ctx context.Context, t *testing.T) []list
 
 	for i, recipe := range resourceRecipes {
 		play(len(recipes)+i, recipe.name, func(t *testing.T) listedResult {
-			return o.listModelIncidents(ctx, t, recipe.name, &o.drawResourceSite(ctx, t, recipe).modelSite)
+			s := o.drawResourceSite(ctx, t, recipe)
+			s.seconds = min(s.seconds, listedHours*3600)
+			return o.listModelIncidents(ctx, t, recipe.name, &s.modelSite)
 		})
 	}
 	for i, recipe := range recipes {

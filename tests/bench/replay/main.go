@@ -2,7 +2,7 @@
 // virtual time. One judge scores their migrations and those of simulated baselines against the true demand.
 //
 // `make bench-replay TRACES=DIR` runs it. DIR has the unpacked traces of recipes, whose names are its parts. With
-// -doc the command writes tests/bench/results/replay.md, replay-learned.md and replay-incidents.md, each once its parts are measured.
+// -doc the command writes tests/bench/results/replay.md, replay-resources.md and replay-incidents.md, each once its parts are measured.
 // With -out, the parts of several runs add up. The last line is a JSON object; a figure that was not measured is null.
 package main
 
@@ -33,6 +33,8 @@ type options struct {
 	traces, out          string
 	hours, timing        int
 	incidentSeed         uint64
+	firstSiteSeed        uint64
+	isCoarse             bool
 	explain, skipsAgents bool
 	listedSites          *regexp.Regexp
 }
@@ -45,6 +47,7 @@ type record struct {
 	Site      *result          `json:",omitempty"`
 	Recurring *recurringResult `json:",omitempty"`
 	Resource  *resourceResult  `json:",omitempty"`
+	Rules     []rankedRule     `json:",omitempty"`
 	Harmless  *harmlessResult  `json:",omitempty"`
 	Verdicts  []verdict        `json:",omitempty"`
 	Listed    []listedResult   `json:",omitempty"`
@@ -59,6 +62,8 @@ func runBenchmark() {
 	flag.IntVar(&o.hours, "hours", 24, "with less than 24, replay only the first `hours` of the sites that last a day or more")
 	flag.IntVar(&o.timing, "timing", 0, "play the disk and network sites only in the timing of this `number`, from 1 to 4")
 	flag.Uint64Var(&o.incidentSeed, "incident-seed", firstIncidentSeed, "the first `seed` of the incidents; use a lower one to develop the diagnosis")
+	flag.Uint64Var(&o.firstSiteSeed, "site-seed", 1, "the first `seed` of the memory, disk, network and SMT sites; use others for more tuning sites")
+	flag.BoolVar(&o.isCoarse, "coarse", false, "play those sites in steps of five seconds, for tuning")
 	flag.BoolVar(&o.explain, "explain", false, "print the agents' decisions, the true loss, and wrong diagnoses")
 	flag.BoolVar(&o.skipsAgents, "no-agents", false, "only draw the sites and score the baselines")
 	flag.TextVar(o.listedSites, "listed-sites", regexp.MustCompile(""), "in the part "+listedPart+", play only the sites that match this `expression`")
@@ -74,12 +79,13 @@ func listParts() (parts []string) {
 	for _, r := range resourceRecipes {
 		parts = append(parts, r.name)
 	}
-	return append(parts, harmlessPart, incidentsPart, resourceIncidentsPart, listedPart)
+	return append(parts, rulesPart, harmlessPart, incidentsPart, resourceIncidentsPart, listedPart)
 }
 
 // isTrial reports whether the flags change what is measured.
 func (o *options) isTrial() bool {
-	return o.hours != 24 || o.timing != 0 || o.skipsAgents || o.incidentSeed != firstIncidentSeed || o.listedSites.String() != ""
+	return o.hours != 24 || o.timing != 0 || o.skipsAgents || o.incidentSeed != firstIncidentSeed || o.listedSites.String() != "" ||
+		o.firstSiteSeed != 1 || o.isCoarse
 }
 
 func (o *options) check() error {
@@ -91,7 +97,7 @@ func (o *options) check() error {
 	case o.timing < 0 || o.timing > timings:
 		return fmt.Errorf("-timing must be between 1 and %d", timings)
 	case o.out != "" && o.isTrial():
-		return errors.New("-out keeps only whole results; leave out -hours, -timing, -incident-seed, -listed-sites and -no-agents")
+		return errors.New("-out keeps only whole results; leave out -hours, -timing, -incident-seed, -site-seed, -coarse, -listed-sites and -no-agents")
 	}
 	return nil
 }
@@ -122,10 +128,10 @@ func (o *options) measure(ctx context.Context, run *runner.Run) (figures, error)
 	if i := slices.IndexFunc(records, func(r record) bool { return r.Part == listedPart }); i >= 0 {
 		f.listedFigures, errListed = showIncidentLists(records[i], doc)
 	}
-	if err != nil || o.isTrial() {
-		return f, err
-	}
-	return f, errors.Join(errListed, writeLearnedPage(records, doc))
+
+	var errResources error
+	f.resourceFigures, errResources = showResourcePage(records, doc)
+	return f, errors.Join(err, errListed, errResources)
 }
 
 // keepLatest returns the last record of each part, in the order of the parts.
@@ -184,6 +190,8 @@ func (o *options) measurePart(ctx context.Context, t *testing.T, part string) re
 		r.Site = o.measureSite(ctx, t, recipes[site])
 	case strings.HasPrefix(part, "recurring-"):
 		r.Recurring = o.measureRecurringSite(ctx, t, workload.FindRecipes(part)[0])
+	case part == rulesPart:
+		r.Rules = slices.Concat(o.rankRules(ctx, t, diskKind), o.rankRules(ctx, t, networkKind))
 	case part == harmlessPart:
 		r.Harmless = o.measureHarmlessDay(ctx, t)
 	case part == incidentsPart:

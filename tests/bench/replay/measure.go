@@ -28,22 +28,6 @@ type result struct {
 	ReportedBenefit          float64
 }
 
-// resourceResult is what was measured on a site of resourceRecipes.
-type resourceResult struct {
-	Name        string
-	Kind        kind
-	Role        workload.Role
-	Description string
-	Timings     []comparison
-}
-
-// comparison has the outcome of each policy in one timing.
-type comparison struct {
-	None, Placed, Agents, Fixed outcome
-	// Learned is that of agents that know from the start where balloons inflate; nil: they have met no such limit.
-	Learned *outcome `json:",omitempty"`
-}
-
 func (o *options) drawSite(t *testing.T, r workload.Recipe) *site {
 	trace, err := traces.ReadToCompare(filepath.Join(o.traces, r.Trace), nil, 1)
 	if err != nil {
@@ -61,7 +45,7 @@ func (o *options) drawResourceSite(ctx context.Context, t *testing.T, r resource
 	if err != nil {
 		t.Fatal(err)
 	}
-	return drawResourceSite(ctx, t, r, cutDay(recordings, r.day))
+	return drawResourceSite(ctx, t, r, cutDay(recordings, r.day), o.firstSiteSeed)
 }
 
 func (o *options) measureSite(ctx context.Context, t *testing.T, recipe workload.Recipe) *result {
@@ -87,35 +71,6 @@ func (o *options) measureSite(ctx context.Context, t *testing.T, recipe workload
 	if o.explain {
 		done.lostByMinute = s.newTimeline(done.migrations).sumExcessByMinute()
 		done.printDecisions(os.Stdout)
-	}
-	return r
-}
-
-func (o *options) measureResourceSite(ctx context.Context, t *testing.T, recipe resourceRecipe) *resourceResult {
-	s := o.drawResourceSite(ctx, t, recipe)
-	r := &resourceResult{Name: s.name, Kind: s.kind, Role: s.role, Description: s.describe()}
-	if s.countPools() > 1 {
-		r.Kind = multiPoolKind
-	}
-	for timing := range s.countTimings() {
-		if o.timing > 0 && timing+1 != min(o.timing, s.countTimings()) {
-			continue
-		}
-		s.setTiming(ctx, t, timing)
-		c := comparison{None: s.none, Placed: s.placed, Fixed: s.playReactive(ctx, t)}
-		if !o.skipsAgents {
-			c.Agents = o.playAgents(ctx, t, &s.modelSite)
-		}
-		if c.Agents.balloonLimit > 0 {
-			learned := s.modelSite
-			learned.knownBalloonLimit = c.Agents.balloonLimit
-			c.Learned = new(o.playAgents(ctx, t, &learned))
-		}
-		fmt.Fprintf(os.Stderr, "%s, timing %d: %s: %+v\n", r.Name, timing+1, r.Description, c)
-		r.Timings = append(r.Timings, c)
-	}
-	if o.skipsAgents {
-		return nil
 	}
 	return r
 }

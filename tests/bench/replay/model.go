@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"gonum.org/v1/gonum/floats"
+
+	"headroom/agent/config"
 	"headroom/agent/history"
 	"headroom/internal/hostmodel"
 	"headroom/planner"
@@ -35,8 +38,10 @@ type modelSite struct {
 	overcommit float64
 	// timing chooses the bursts, the noise, and when and in which order the agents start.
 	timing int
-	// knownBalloonLimit is stored on each host before its agent starts; 0: none is.
-	knownBalloonLimit float64
+	// knownLimits are stored on each host before its agent starts; nil: none are.
+	knownLimits []storedLimits
+	// isCoarse lets the hosts and their agents take longer steps. That is quicker, and only fit for tuning.
+	isCoarse bool
 }
 
 type modelVM struct {
@@ -48,6 +53,8 @@ type modelVM struct {
 	requestBytes float64
 	// poolShares divide its demand for the scarce resource.
 	poolShares [maxPools]float64
+	// history is the result of drawHistory, which is the same in all timings.
+	history map[history.Signal][]history.Point
 	// edit changes the need of a second; nil: nothing does.
 	edit func(second int, need *hostmodel.Need)
 }
@@ -75,7 +82,12 @@ func (vm *modelVM) needAt(at time.Time) hostmodel.Need {
 // run calls fn with the site's hosts and VMs. No agent runs yet.
 func (s *modelSite) run(t *testing.T, mode planner.Mode, fn func(*sites.Site)) {
 	sites.Run(t, string(mode), func(cluster *sites.Site) {
-		cluster.UseDefaults()
+		if s.isCoarse {
+			coarsenSteps(cluster)
+		} else {
+			cluster.UseDefaults()
+		}
+
 		for _, spec := range s.hosts {
 			cluster.AddHostWithoutAgent(spec)
 		}
@@ -86,6 +98,17 @@ func (s *modelSite) run(t *testing.T, mode planner.Mode, fn func(*sites.Site)) {
 		}
 		fn(cluster)
 	})
+}
+
+func coarsenSteps(cluster *sites.Site) {
+	const step = 5 * time.Second
+
+	cluster.UseDefaults()
+	cluster.World.DemandStep = step
+	c := &cluster.Config
+	c.Sampling.Interval = config.DurationOf(step)
+	c.Forecast.Step, c.Forecast.Horizon, c.Forecast.Warmup = config.DurationOf(time.Minute), 2, 10
+	c.Planner.Round = config.DurationOf(4 * step)
 }
 
 // storedSignals are those in which an agent stores each column while nothing is contended.
@@ -125,15 +148,20 @@ func (vm *modelVM) drawHistory() map[history.Signal][]history.Point {
 }
 
 func (s *modelSite) startAgents(cluster *sites.Site) {
-	for i, vm := range s.vms {
-		for signal, points := range vm.drawHistory() {
+	for i := range s.vms {
+		vm := &s.vms[i]
+		if vm.history == nil {
+			vm.history = vm.drawHistory()
+		}
+		for signal, points := range vm.history {
 			if err := cluster.Hosts[s.start[i]].Store.Import(history.Key{VM: vm.Name, Signal: signal}, points); err != nil {
 				cluster.T.Fatal(err)
 			}
 		}
 	}
-	if s.knownBalloonLimit > 0 {
-		storeBalloonLimit(cluster, s.knownBalloonLimit)
+
+	for host, limits := range s.knownLimits {
+		limits.storeOn(cluster.T, cluster.Hosts[host])
 	}
 	startAgents(cluster, s.timing)
 }
@@ -143,31 +171,62 @@ type outcome struct {
 	// Lost is the time that the VMs have lost to contention and migrations, in VM-seconds.
 	Lost                    float64
 	SlowMinutes, Migrations int
-	// byMinute splits Lost.
-	byMinute []float64
+	// ByCause splits Lost on a resourceSite.
+	ByCause [lossCauses]float64 `json:",omitzero"`
+	// minutes split it too.
+	minutes []watchedMinute
 	// balloonLimit is the lowest that an agent has learned; 0: none has.
 	balloonLimit float64
 }
 
+// watchedMinute has an entry for each VM.
+type watchedMinute struct {
+	lost []float64
+	// hosts are where the VMs are at its end, and copyHosts both ends of their migrations under way.
+	hosts     []int
+	copyHosts [][]int
+}
+
+func (o *outcome) sumMinutes() (sums []float64) {
+	for _, m := range o.minutes {
+		sums = append(sums, floats.Sum(m.lost))
+	}
+	return sums
+}
+
 // watch lets the site's time pass, and calls act after each minute.
 func (s *modelSite) watch(ctx context.Context, cluster *sites.Site, act func()) (o outcome) {
-	before := make([]float64, len(s.vms))
-	o.byMinute = make([]float64, s.seconds/60)
-	for minute := 0; minute < len(o.byMinute) && ctx.Err() == nil; minute++ {
+	before, hosts := make([]float64, len(s.vms)), s.start
+	for minute := 0; minute < s.seconds/60 && ctx.Err() == nil; minute++ {
 		time.Sleep(time.Until(timeOf(60 * (minute + 1))))
+		m := watchedMinute{lost: make([]float64, len(s.vms)), hosts: slices.Clone(hosts), copyHosts: make([][]int, len(s.vms))}
 		for i := range s.vms {
 			loss := cluster.World.Resources().Loss(s.vms[i].Name)
-			lost := loss.Contention() + loss.Migration - before[i]
-			before[i] += lost
-			o.byMinute[minute] += lost
-			if lost > slowShare*60 {
+			m.lost[i] = loss.Contention() + loss.Migration - before[i]
+			before[i] += m.lost[i]
+			o.Lost += m.lost[i]
+			if m.lost[i] > slowShare*60 {
 				o.SlowMinutes++
 			}
+
+			if found := s.findHosts(cluster, i); len(found) == 1 {
+				m.hosts[i] = found[0]
+			} else {
+				m.copyHosts[i] = found
+			}
 		}
-		o.Lost += o.byMinute[minute]
+
+		o.minutes, hosts = append(o.minutes, m), m.hosts
 		act()
 	}
 	return o
+}
+
+func (s *modelSite) findHosts(cluster *sites.Site, vm int) (hosts []int) {
+	for _, name := range cluster.World.Definers(s.vms[vm].Name) {
+		hosts = append(hosts, slices.IndexFunc(s.hosts, func(h sites.HostSpec) bool { return h.Name == name }))
+	}
+	return hosts
 }
 
 // playStatic keeps the VMs on the given hosts.
@@ -185,7 +244,7 @@ func (s *modelSite) playAgents(ctx context.Context, t *testing.T) (o outcome, a 
 		o = s.watch(ctx, cluster, func() {})
 		o.Migrations = len(cluster.ListMigrations())
 		o.balloonLimit = readBalloonLimit(cluster)
-		a.decisions, a.lostByMinute = readAllDecisions(cluster), o.byMinute
+		a.decisions, a.lostByMinute = readAllDecisions(cluster), o.sumMinutes()
 	})
 	return o, a
 }

@@ -122,14 +122,14 @@ func (s *resourceSite) fitWeights(weights [][maxPools]float64, pool int) {
 	for vm := range weighted {
 		s.scaleTraffic(&weighted[vm], weights[vm][pool])
 	}
-	_, peak := s.measureDemand(weighted...)
+	peak := findQuantile(s.listWeeklyDemands(weighted...), sitePeak)
 	for vm := range weights {
 		weights[vm][pool] *= scarcities[s.kind].peakShare * s.sumCapacity(pool) / peak
 	}
 }
 
 func (s *resourceSite) scaleTraffic(vm *modelVM, factor float64) {
-	for _, c := range slices.Concat(scarcities[s.kind].limits...) {
+	for _, c := range s.kind.listScarceColumns() {
 		vm.columns[c].Scale *= factor
 		vm.columns[c].Limit *= factor
 	}

@@ -44,7 +44,6 @@ const method = `- Bursts last 5 to 60 s, two minutes apart on average, and are i
 // showRecords writes the sections of the parts that were measured, and returns their figures.
 func showRecords(page *report.Page, records []record) figures {
 	var results []*result
-	var resources []*resourceResult
 	var recurring []*recurringResult
 	var harmless *harmlessResult
 	var verdicts []verdict
@@ -52,9 +51,6 @@ func showRecords(page *report.Page, records []record) figures {
 	for _, r := range records {
 		if r.Site != nil {
 			results = append(results, r.Site)
-		}
-		if r.Resource != nil {
-			resources = append(resources, r.Resource)
 		}
 		if r.Recurring != nil {
 			recurring = append(recurring, r.Recurring)
@@ -64,19 +60,16 @@ func showRecords(page *report.Page, records []record) figures {
 		cpu += r.CPU
 	}
 	f := computeFigures(results)
-	f.sumFigures, f.resourceFigures = computeSumFigures(results), computeResourceFigures(resources)
+	f.sumFigures = computeSumFigures(results)
 	if harmless != nil {
 		f.NeedlessMigrations = new(float64(harmless.Agents.Migrations))
 	}
-	page.ShowSection("Loss prevented", headlineText, formatHeadline(results, recurring, resources))
+	showCPUHeadline(page, results, recurring)
 	page.ShowSection("Figures", fmt.Sprintf("Ratios are headroom / a baseline, so above 1 is a loss. The fixed baseline is %s: it relieves hosts above 90 %%. "+
 		"Medians and the worst site compare with the best baseline of each CPU site in hindsight. The run took %.1f minutes of CPU time.",
 		workload.FixedBaseline.String(), cpu.Minutes()), formatFigures(f))
 	if len(recurring) > 0 {
 		f.recurringFigures = showRecurringSites(page, recurring)
-	}
-	if len(resources) > 0 {
-		showResourceSections(page, resources)
 	}
 	if harmless != nil {
 		page.ShowSection("A day of harmless load", harmlessMethod, fmt.Sprintf("| policy | lost VM-seconds / slow VM-minutes / migrations |\n"+
@@ -109,12 +102,6 @@ func formatFigures(f figures) string {
 			fmt.Fprintf(&b, "| %s | %.*f |\n", name, digits, *value)
 		}
 	}
-	addRow("loss prevented at the memory sites, %", 0, f.Memory)
-	addRow("loss prevented at the disk sites, %", 0, f.Disk)
-	addRow("loss prevented at the network sites, %", 0, f.Network)
-	addRow("loss prevented at the sites with two disks or uplinks, %", 0, f.MultiPool)
-	addRow("loss prevented at the SMT sites, %", 0, f.SMT)
-	addRow("loss / the fixed baseline's, worst of these five", 2, f.ResourcesFixed)
 	addRow("needless migrations in a day of harmless load", 0, f.NeedlessMigrations)
 	addRow("loss / the fixed baseline's, sum of the contended CPU sites", 2, f.FixedContention)
 	addRow("loss / the best single baseline's, same sites", 2, f.BestSingleContention)

@@ -3,11 +3,13 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"gonum.org/v1/gonum/floats"
 
 	"headroom/planner"
 	"headroom/tests/bench/report"
@@ -81,58 +83,102 @@ func TestStoredPartsAddUp(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results")
 	lose := func(seconds ...float64) (all []comparison) {
 		for _, lost := range seconds {
-			all = append(all, comparison{None: outcome{Lost: 1000}, Agents: outcome{Lost: lost}, Fixed: outcome{Lost: 125}})
+			all = append(all, comparison{Agents: outcome{Lost: lost, Migrations: 2}, Baseline: outcome{Lost: 400, Migrations: 8}})
 		}
 		return all
 	}
 	for _, r := range []resourceResult{
 		{Name: "disk-1", Role: workload.Tuning, Timings: lose(900, 900)}, // the next run replaces it
-		{Name: "disk-1", Role: workload.Tuning, Timings: lose(0, 0)},
-		{Name: "disk-held-out", Role: workload.HeldOut, Timings: lose(400, 600)},
+		{Name: "disk-1", Role: workload.Tuning, Timings: lose(100, 100)},
+		{Name: "disk-held-out-1", Role: workload.HeldOut, Timings: lose(200, 800)},
 	} {
 		r.Kind = diskKind
 		if err := report.AppendResult(file, record{Part: r.Name, Resource: &r}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	records, err := report.ReadResults[record](file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := showRecords(report.NewPage("", "", ""), keepLatest(records))
-	got := []float64{*f.Disk, *f.HeldOut.Disk, *f.FixedBaseline.Disk, *f.ResourcesFixed}
-	if want := []float64{75, 50, 87.5, 2}; !slices.Equal(got, want) || f.Memory != nil {
+	f, err := showResourcePage(keepLatest(records), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := fmt.Sprintf("%.2f %.2f %.2f", *f.Disk, *f.HeldOutDisk, *f.TrafficMigrations)
+	if want := "0.50 1.00 0.25"; got != want || f.Memory != nil {
 		t.Errorf("got %v, want %v and no figure for memory", got, want)
 	}
 }
 
-// Two groups of VMs send at different times, so two VMs of each on each host avoid all shortage.
-func TestFixedBaselineRelievesAQualifiedSite(t *testing.T) {
-	require.Time(t)
-	recorded := make([]recordedDay, multiPoolVMs)
+// recordTwoShifts returns two groups of VMs that send at different times, so two VMs of each on each host avoid all shortage.
+func recordTwoShifts(count int) []recordedDay {
+	recorded := make([]recordedDay, count)
 	for vm := range recorded {
 		recorded[vm].vcpus = 2
 		for c := range columnCount {
 			recorded[vm].columns[c] = make([]float32, workload.HistorySteps+workload.DaySteps+1)
 		}
 		for step := range recorded[vm].columns[sendColumn] {
-			if step/24%3 == vm%2 {
+			if step/24%3 == 1+vm%2 {
 				recorded[vm].columns[sendColumn][step] = 1e6
 			}
 		}
 	}
-	for _, name := range []string{"network-1", "two-uplinks-1"} {
+	return recorded
+}
+
+func TestBaselineRelievesAQualifiedSite(t *testing.T) {
+	require.Time(t)
+	for _, name := range []string{"network-1", "two-uplinks"} {
 		recipe := findResourceRecipe(name)
-		s := drawResourceSite(t.Context(), t, recipe, recorded[:recipe.countVMs()])
-		if got := s.playReactive(t.Context(), t); got.Migrations == 0 || got.Lost > s.none.Lost/2 {
+		s := drawResourceSite(t.Context(), t, recipe, recordTwoShifts(recipe.countVMs()), 1)
+		got := s.playReactive(t.Context(), t, chosenRules[networkKind])
+		if got.Migrations == 0 || got.Lost > s.none.Lost/2 {
 			t.Errorf("%s: the baseline has %v, and no migrations %v", name, got, s.none)
+		}
+
+		byCause := s.splitLoss(&s.none)
+		if byCause[usualOverload] < 0.8*s.none.Lost || math.Abs(floats.Sum(byCause[:])-s.none.Lost) > 1 {
+			t.Errorf("%s: a daily overload of %v is split into %.0f", name, s.none, byCause)
 		}
 	}
 }
 
-func TestHeadlineShowsTheWorstSite(t *testing.T) {
-	got := formatKind([]siteLoss{{none: 9000, agents: 90, baseline: 900}, {isHeldOut: true, none: 1000, agents: 510, baseline: 300}})
-	if want := "2 | 94.0 | 49.0 | 49.0 | 88.0 | 70.0 | 70.0 | 0.50"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+func TestHistoryOfASiteDoesNotDependOnItsFuture(t *testing.T) {
+	for _, name := range []string{"network-1", "two-uplinks"} {
+		recipe := findResourceRecipe(name)
+		calm, surprising := recordTwoShifts(multiPoolVMs), recordTwoShifts(multiPoolVMs)
+		for vm := range surprising {
+			surprising[vm].columns[sendColumn][workload.HistorySteps+100] = 1e6 * float32(vm)
+		}
+
+		a, b := buildResourceSite(recipe, calm, 1), buildResourceSite(recipe, surprising, 1)
+		for vm := range a.vms {
+			if !slices.Equal(a.listWeeklyDemands(a.vms[vm]), b.listWeeklyDemands(b.vms[vm])) {
+				t.Fatalf("%s: a peak in the replay changes the history of VM %d", name, vm)
+			}
+		}
+
+		replay := a.findReplayPeriod()
+		if slices.Max(b.listDemands(replay, b.vms...)) < 1.5*slices.Max(a.listDemands(replay, a.vms...)) {
+			t.Errorf("%s: the peak is lost", name)
+		}
+	}
+}
+
+func TestHeadlineCallsSmallAndUncertainDifferencesATie(t *testing.T) {
+	for want, all := range map[string]duels{
+		"2 | win | 0.50 | one timing | 2.00 | 2.00 | 700 | 1100 | 3 | 9": {
+			{site: "a", ours: 100, theirs: 800, ourMigrations: 3, theirMigrations: 9}, {site: "b", isHeldOut: true, ours: 600, theirs: 300}},
+		"1 | tie | 1.50 | one timing | none | 1.50 | 90 | 32 | 0 | 0":      {{ours: 90, theirs: 32}},
+		"1 | tie | 0.71 | 0.25 to 2.00 | none | 0.71 | 350 | 1050 | 0 | 0": {{ours: 500, theirs: 2000}, {timing: 1, ours: 200, theirs: 100}},
+		"1 | loss | 2.00 | one timing | none | 2.00 | 400 | 200 | 0 | 0":   {{ours: 400, theirs: 200}},
+	} {
+		if got := all.formatRow(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }

@@ -5,37 +5,30 @@ import (
 	"slices"
 	"strings"
 
+	"gonum.org/v1/gonum/floats"
+	"gonum.org/v1/gonum/stat"
+
 	"headroom/tests/bench/report"
 	"headroom/tests/bench/workload"
 )
 
-// preventedFigures are the shares of the loss without migrations that a policy prevents, of the sum over each kind's sites
-// and timings.
-type preventedFigures struct {
-	Memory    *float64 `json:"memory_prevented_percent"`
-	Disk      *float64 `json:"disk_prevented_percent"`
-	Network   *float64 `json:"network_prevented_percent"`
-	MultiPool *float64 `json:"multi_pool_prevented_percent"`
-	SMT       *float64 `json:"smt_prevented_percent"`
-}
-
-// resourceFigures are part of the last line.
+// resourceFigures are part of the last line. They are geometric means of headroom's loss or migrations, divided by the baseline's.
 type resourceFigures struct {
-	preventedFigures
-	ResourcesFixed *float64         `json:"resources_fixed_ratio"`
-	HeldOut        preventedFigures `json:"held_out"`
-	FixedBaseline  preventedFigures `json:"fixed_baseline"`
-}
-
-func (f *preventedFigures) set(k kind, with, without outcome) {
-	fields := map[kind]**float64{memoryKind: &f.Memory, diskKind: &f.Disk, networkKind: &f.Network, multiPoolKind: &f.MultiPool, smtKind: &f.SMT}
-	*fields[k] = new(preventedPercent(with.Lost, without.Lost))
+	Disk              *float64 `json:"disk_baseline_ratio"`
+	Network           *float64 `json:"network_baseline_ratio"`
+	TrafficMigrations *float64 `json:"traffic_migrations_ratio"`
+	HeldOutDisk       *float64 `json:"held_out_disk_baseline_ratio"`
+	HeldOutNetwork    *float64 `json:"held_out_network_baseline_ratio"`
+	UnlearnedDisk     *float64 `json:"unlearned_disk_baseline_ratio"`
+	Memory            *float64 `json:"memory_baseline_ratio"`
+	SMT               *float64 `json:"smt_baseline_ratio"`
 }
 
 func (o *outcome) add(other outcome) {
 	o.Lost += other.Lost
 	o.SlowMinutes += other.SlowMinutes
 	o.Migrations += other.Migrations
+	floats.Add(o.ByCause[:], other.ByCause[:])
 }
 
 // String returns the cell of a table.
@@ -49,97 +42,95 @@ func (o outcome) formatMean(count int) string {
 	return fmt.Sprintf("%.0f / %.0f / %.3g", o.Lost/n, float64(o.SlowMinutes)/n, float64(o.Migrations)/n)
 }
 
-func (c *comparison) add(other comparison) {
-	c.None.add(other.None)
-	c.Placed.add(other.Placed)
-	c.Agents.add(other.Agents)
-	c.Fixed.add(other.Fixed)
-}
-
-func (c comparison) preventedByAgents() float64   { return preventedPercent(c.Agents.Lost, c.None.Lost) }
-func (c comparison) preventedByBaseline() float64 { return preventedPercent(c.Fixed.Lost, c.None.Lost) }
-
 func (r *resourceResult) sumTimings() (sum comparison) {
 	for _, c := range r.Timings {
-		sum.add(c)
+		sum.None.add(c.None)
+		sum.Agents.add(c.Agents)
+		sum.Baseline.add(c.Baseline)
+		sum.Hindsight.add(c.Hindsight)
+		sum.Past.add(c.Past)
+		sum.Bound.add(c.Bound)
 	}
 	return sum
 }
 
-func (r *resourceResult) baselineRatio() float64 {
-	sum, n := r.sumTimings(), float64(len(r.Timings))
-	return lossRatio(sum.Agents.Lost/n, sum.Fixed.Lost/n)
+func (r *resourceResult) newDuel(timing int, ours, theirs outcome) duel {
+	return duel{site: r.Name, isHeldOut: r.Role == workload.HeldOut, timing: timing,
+		ours: ours.Lost, theirs: theirs.Lost, ourMigrations: ours.Migrations, theirMigrations: theirs.Migrations}
 }
 
-// formatSpread returns a figure of all timings together, and the range of the single ones.
-func (r *resourceResult) formatSpread(figure func(comparison) float64) string {
-	var singles []float64
-	for _, c := range r.Timings {
-		singles = append(singles, figure(c))
-	}
-	if len(singles) == 1 {
-		return fmt.Sprintf("%.0f", singles[0])
-	}
-	return fmt.Sprintf("%.0f (%.0f to %.0f)", figure(r.sumTimings()), slices.Min(singles), slices.Max(singles))
-}
-
-// sumByKind returns a result for each kind that was measured.
-func sumByKind(results []*resourceResult) (sums []*resourceResult) {
-	for _, k := range kinds {
-		ofKind := slices.DeleteFunc(slices.Clone(results), func(r *resourceResult) bool { return r.Kind != k })
-		if len(ofKind) == 0 {
-			continue
+// listDuels compares one of the policies with the baseline.
+func listDuels(results []*resourceResult, policy func(comparison) outcome) (all duels) {
+	for _, r := range results {
+		for timing, c := range r.Timings {
+			all = append(all, r.newDuel(timing, policy(c), c.Baseline))
 		}
-		sum := &resourceResult{Name: "**" + string(k) + ", sum**", Kind: k, Timings: make([]comparison, len(ofKind[0].Timings))}
+	}
+	return all
+}
+
+func (c comparison) chooseAgents() outcome { return c.Agents }
+
+func keepKind(results []*resourceResult, k kind) []*resourceResult {
+	return slices.DeleteFunc(slices.Clone(results), func(r *resourceResult) bool { return r.Kind != k })
+}
+
+const unlearnedSuffix = ", before the limit is learned"
+
+func newResourceHeadline(results []*resourceResult) (h headline) {
+	for _, k := range kinds {
+		ofKind := keepKind(results, k)
+		for _, d := range listDuels(ofKind, comparison.chooseAgents) {
+			h.addDuel(string(k), d)
+		}
 		for _, r := range ofKind {
-			for timing, c := range r.Timings {
-				sum.Timings[timing].add(c)
+			if r.Unlearned != nil {
+				h.addDuel(string(k)+unlearnedSuffix, r.newDuel(0, r.Unlearned.Agents, r.Unlearned.Baseline))
 			}
 		}
-		sums = append(sums, sum)
 	}
-	return sums
+	return h
 }
 
-func computeResourceFigures(results []*resourceResult) (f resourceFigures) {
-	worst := 0.0
-	for _, r := range sumByKind(results) {
-		sum := r.sumTimings()
-		f.set(r.Kind, sum.Agents, sum.None)
-		f.FixedBaseline.set(r.Kind, sum.Fixed, sum.None)
-		worst = max(worst, r.baselineRatio())
-		f.ResourcesFixed = &worst
+func computeResourceFigures(h headline) resourceFigures {
+	disk, network := h.byKind[string(diskKind)], h.byKind[string(networkKind)]
+	return resourceFigures{
+		Disk:              disk.findMean(duel.lossRatio),
+		Network:           network.findMean(duel.lossRatio),
+		TrafficMigrations: slices.Concat(disk, network).findMean(duel.migrationRatio),
+		HeldOutDisk:       disk.keepHeldOut().findMean(duel.lossRatio),
+		HeldOutNetwork:    network.keepHeldOut().findMean(duel.lossRatio),
+		UnlearnedDisk:     h.byKind[string(diskKind)+unlearnedSuffix].findMean(duel.lossRatio),
+		Memory:            h.byKind[string(memoryKind)].findMean(duel.lossRatio),
+		SMT:               h.byKind[string(smtKind)].findMean(duel.lossRatio),
 	}
-	heldOut := slices.DeleteFunc(slices.Clone(results), func(r *resourceResult) bool { return r.Role != workload.HeldOut })
-	for _, r := range sumByKind(heldOut) {
-		sum := r.sumTimings()
-		f.HeldOut.set(r.Kind, sum.Agents, sum.None)
-	}
-	return f
 }
 
-const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB, for six hours. One resource is scarce, and the others are ample.
+const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB. Disk and network sites last a day, and the others six hours.
+  One resource is scarce, CPU and memory are otherwise ample, and there is no other traffic.
   Except at the memory sites, all memory is resident, because a simulated copy sends all of it.
-  The held-out sites are from another month than the tuning sites, except two-disks-2: that one was held out until its losses were studied.
-- The multi-pool sites (two-disks, two-uplinks) have 18 VMs: eight on each storage pool or bridge, and two on both. Each pool is
+  The held-out sites are from another month than the tuning sites.
+- The sites with two disks or uplinks have 18 VMs: eight on each storage pool or bridge, and two on both. Each pool is
   scaled to its own capacity, and is full at some time. Device names differ between hosts. On a crossed site, the last host has
   each pool on the other device. Migrations use the uplink of 10 Gbit/s.
-- Disk, network and multi-pool sites are played in four timings, each with its own bursts, noise, and start of the agents.
+- Disk and network sites are played in four timings, each with its own bursts, noise, and start of the agents.
   The site is chosen in the first.
-- **Only the shape of the demand is recorded.** A few recorded VMs have nearly all the traffic, so memory, disk and network
-  demand is scaled to the same peak for each VM. Idle VMs and those with a single spike are left out. At its peak the site needs
-  80 % of all memory, or 70 % of the disks, uplinks or physical cores. Bursts are × 1.5 for traffic and × 2 for SMT.
+- **Only the shape of the demand is recorded, and it is scaled by the week before the replay alone.** A few recorded VMs have nearly all
+  the traffic, so each VM's 95th percentile of that week is scaled to the same level. VMs that were idle or had only spikes are left out.
+  At its 99th percentile the site needed 80 % of all memory, or 70 % of the disks, uplinks or physical cores.
+  Each direction of a VM's traffic is cut at half of a host's capacity. Bursts are × 1.5 for traffic and × 2 for SMT.
 - **The loss is modelled**, by ` + "`internal/hostmodel`" + `, which shares no code with the agent's model. Disks (500 MB/s, 20,000 IOPS,
   0.5 ms) and uplinks (10 Gbit/s) are closed queues. A guest with 1 % of its working set in swap loses 9 % of its time, and
   returns free pages to its host. Threads beyond the physical cores add only the site's sibling yield.
 - A copy competes for both uplinks, and for both devices if it includes the VM's disk of 16 GiB. That loss counts, and so do
-  downtime, a tenth of the VM's work while its memory is copied, and the first saturation of each disk.
+  downtime and a tenth of the VM's work while its memory is copied.
 - Each site uses the first seed at which no host is full for the first 30 minutes, one is full for 15 minutes later, the VMs lose
-  0.5 % of their time, and some fixed placement avoids 90 % of that loss. No balancer's result enters that choice.
-- Agents start with a week of each VM's demand for all resources, and with no learned limit. The only changed setting is
-  ` + "`disks=\"move\"`" + ` at the disk sites.
-- The fixed baseline migrates on the same simulated hosts. It sees the true demand of the last minute, and the true capacity of each pool
-  without the host's own use: for SMT the physical cores, and with balloons the level at which they inflate.
+  0.5 % of their time, and some fixed placement avoids half of that loss, or 90 % for memory and SMT. No balancer's result enters that choice.
+- Agents start with a week of each VM's demand. The only changed setting is ` + "`disks=\"move\"`" + ` at the disk sites.
+- The baseline migrates on the same simulated hosts, from the same placement. It sees the true demand of its last interval, and the true
+  capacity of each pool without the host's own use. It uses no history, and does not pace its copies.
+- **Both are told the same limits:** the speed of the uplinks, the physical cores, each disk's capacity, and where balloons inflate.
+  Sites with disks or balloons are also played once before these last two are known. The baseline is then told them after the first slow minute.
 `
 
 func (s *resourceSite) describe() string {
@@ -160,27 +151,119 @@ func (s *resourceSite) describe() string {
 	if s.isCrossed {
 		detail += ", crossed"
 	}
-	mean, _ := s.measureDemand(s.vms...)
+	mean := stat.Mean(s.listDemands(s.findReplayPeriod(), s.vms...), nil)
 	return fmt.Sprintf("%s | %d, %d | %d | %.0f, %.0f | %.0f | %s",
 		s.trace, s.day, s.hour, s.seed, s.hosts[0].Cores, s.hosts[0].GiB, 100*mean/capacity, detail)
 }
 
-func showResourceSections(page *report.Page, results []*resourceResult) {
-	var b strings.Builder
-	b.WriteString("| site | without migrations | qualifying placement | headroom | fixed baseline | headroom prevents, % | baseline prevents, % | ratio |\n")
-	b.WriteString("| --- | --: | --: | --: | --: | --: | --: | --: |\n")
-	for _, r := range slices.Concat(results, sumByKind(results)) {
-		sum, n := r.sumTimings(), len(r.Timings)
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s | %.2f |\n", r.Name,
-			sum.None.formatMean(n), sum.Placed.formatMean(n), sum.Agents.formatMean(n), sum.Fixed.formatMean(n),
-			r.formatSpread(comparison.preventedByAgents), r.formatSpread(comparison.preventedByBaseline), r.baselineRatio())
-	}
-	page.ShowSection("Memory, disk, network and SMT", "Lost VM-seconds / slow VM-minutes / migrations, in mode `auto`, "+
-		"as means over the timings. The range of the single timings is in brackets.", b.String())
-	b.Reset()
-	b.WriteString("| site | trace | day, hour | seed | cores, GiB | mean load, % | |\n| --- | --- | --: | --: | --: | --: | --- |\n")
+func showResourceSites(page *report.Page, results []*resourceResult) {
+	var table strings.Builder
+	table.WriteString("| site | without migrations | headroom | baseline | ratio | range | headroom, not learned | baseline, not learned |\n")
+	table.WriteString("| --- |" + strings.Repeat(" --: |", 7) + "\n")
 	for _, r := range results {
-		fmt.Fprintf(&b, "| %s | %s |\n", r.Name, r.Description)
+		sum, n := r.sumTimings(), len(r.Timings)
+		all := listDuels([]*resourceResult{r}, comparison.chooseAgents)
+		ratios, unlearned := all.listTimingRatios(), " |"
+		if r.Unlearned != nil {
+			unlearned = fmt.Sprint(r.Unlearned.Agents, " | ", r.Unlearned.Baseline)
+		}
+		fmt.Fprintf(&table, "| %s | %s | %s | %s | %.2f | %.2f to %.2f | %s |\n", r.Name, sum.None.formatMean(n), sum.Agents.formatMean(n),
+			sum.Baseline.formatMean(n), *all.findMean(duel.lossRatio), slices.Min(ratios), slices.Max(ratios), unlearned)
 	}
-	page.AddSection("Their sites and method", "The mean load is that of the scarce resource.", b.String()+"\n"+resourceMethod)
+	page.ShowSection("Results by site", "Lost VM-seconds / slow VM-minutes / migrations, in mode `auto`, as means over the timings.", table.String())
+}
+
+func showCauses(page *report.Page, results []*resourceResult) {
+	var table strings.Builder
+	table.WriteString("| resource | policy | " + strings.Join(causeNames[:], " | ") + " |\n| --- | --- |" + strings.Repeat(" --: |", int(lossCauses)) + "\n")
+	for _, k := range []kind{diskKind, networkKind} {
+		var all resourceResult
+		for _, r := range keepKind(results, k) {
+			all.Timings = append(all.Timings, r.Timings...)
+		}
+
+		addRow := func(policy string, sum outcome) {
+			fmt.Fprintf(&table, "| %s | %s |", k, policy)
+			for _, lost := range sum.ByCause {
+				fmt.Fprintf(&table, " %.0f |", lost/float64(max(1, len(all.Timings))))
+			}
+			table.WriteString("\n")
+		}
+		addRow("headroom", all.sumTimings().Agents)
+		addRow("baseline", all.sumTimings().Baseline)
+	}
+
+	page.ShowSection("Loss by cause", "Lost VM-seconds of a mean site and timing. Each minute of a host counts for the first cause that applies. "+
+		"All hosts are full above 85 % of their capacity. In an overload, the five-minute mean exceeds the host's capacity; "+
+		"an earlier day counts if these VMs would have done so within half an hour of that time.", table.String())
+}
+
+func showYardsticks(page *report.Page, results []*resourceResult) {
+	policies := []func(comparison) outcome{comparison.chooseAgents, func(c comparison) outcome { return c.Past },
+		func(c comparison) outcome { return c.Bound }, func(c comparison) outcome { return c.Hindsight }}
+
+	var table strings.Builder
+	table.WriteString("| resource | headroom | placed by the past | and then the baseline | placed with hindsight |\n| --- | --: | --: | --: | --: |\n")
+	for _, k := range []kind{diskKind, networkKind} {
+		ofKind := keepKind(results, k)
+		if len(ofKind) == 0 {
+			continue
+		}
+
+		fmt.Fprintf(&table, "| %s |", k)
+		for _, policy := range policies {
+			fmt.Fprintf(&table, " %.2f |", *listDuels(ofKind, policy).findMean(duel.lossRatio))
+		}
+		table.WriteString("\n")
+	}
+
+	page.ShowSection("What a placement can attain", "Loss / the baseline's. A central search with migrations and swaps finds the placement "+
+		"that suits the past week, or the replay itself. The VMs start there at no cost. These are yardsticks without a target.", table.String())
+}
+
+// showResourcePage writes a page of its own beside doc, once all of its parts are measured.
+func showResourcePage(records []record, doc string) (resourceFigures, error) {
+	page := report.NewPage("Replay: memory, disk, network and SMT", pageSummary, "make bench-replay")
+	var results []*resourceResult
+	var rules []rankedRule
+	for _, r := range records {
+		if r.Resource == nil && r.Rules == nil {
+			continue
+		}
+		if r.Resource != nil {
+			results = append(results, r.Resource)
+		}
+		rules = append(rules, r.Rules...)
+		page.AddEarlierRuns(r.Took)
+		page.AddEarlierCommit(r.Commit)
+	}
+
+	h := newResourceHeadline(results)
+	if len(results) > 0 {
+		h.showOn(page, fmt.Sprintf("Losses are sums in VM-seconds. The baseline is %v for disks, %v for uplinks, and else %v.",
+			chosenRules[diskKind], chosenRules[networkKind], chosenRules[memoryKind]))
+		showResourceSites(page, results)
+		showCauses(page, results)
+		showYardsticks(page, results)
+	}
+
+	var err error
+	if len(rules) > 0 {
+		err = showRules(page, rules)
+	}
+	if err != nil || doc == "" || len(rules) == 0 || len(results) < len(resourceRecipes) {
+		return computeResourceFigures(h), err
+	}
+
+	addResourceMethod(page, results)
+	return computeResourceFigures(h), page.WriteFile(strings.TrimSuffix(doc, ".md") + "-resources.md")
+}
+
+func addResourceMethod(page *report.Page, results []*resourceResult) {
+	var table strings.Builder
+	table.WriteString("| site | trace | day, hour | seed | cores, GiB | mean load, % | |\n| --- | --- | --: | --: | --: | --: | --- |\n")
+	for _, r := range results {
+		fmt.Fprintf(&table, "| %s | %s |\n", r.Name, r.Description)
+	}
+	page.AddSection("Sites and method", "The mean load is that of the scarce resource.", table.String()+"\n"+resourceMethod)
 }
