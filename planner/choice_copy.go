@@ -229,9 +229,6 @@ type Pace struct {
 }
 
 const (
-	// A copy takes spareLinkShare of what an uplink has spare, and at least leastLinkShare of its capacity.
-	spareLinkShare = 0.4
-	leastLinkShare = 0.1
 	// Below busyLinkShare of an uplink, VMs get what they need beside a copy at full speed.
 	busyLinkShare = 0.25
 	// A copy that is otherLinkFactor times as fast as an uplink does not pass it.
@@ -239,6 +236,12 @@ const (
 	// pacedDirtyRatio is the highest ratio of dirty rate to speed that pacing may cause.
 	pacedDirtyRatio = 0.25
 )
+
+// linkShares say what a copy takes of an uplink: a share of what it has spare, and at least a share of its capacity.
+type linkShares struct{ spare, least float64 }
+
+// A copy that relieves an uplink is quicker, so that it ends before the load has risen further.
+var gentleShares, reliefShares = linkShares{0.4, 0.1}, linkShares{0.6, 0.3}
 
 // planPacedCopy is planCopy with the limits that both hosts call for. dst may be nil.
 func (s *source) planPacedCopy(vm *VM, link LinkEstimate, dst *destination) copyPlan {
@@ -253,7 +256,11 @@ func (s *source) planPacedCopy(vm *VM, link LinkEstimate, dst *destination) copy
 		diskSpeed = s.slowForDestination(vm, diskSpeed, dst.Channels.findCopySpeed(vm, dst.DiskCopySpeed))
 	}
 	// The limit also applies above the link's estimate, which an earlier copy on a busy uplink may have lowered.
-	limit := min(here.findCopyLimit(full), there.findCopyLimit(full))
+	shares := gentleShares
+	if s.total.MainResource() == risk.Network {
+		shares, here.near, there.near = reliefShares, 0, 0 // a forecast of traffic is too uncertain to give up pacing
+	}
+	limit := min(here.findCopyLimit(full, shares), there.findCopyLimit(full, shares))
 	limit = max(limit, plan.dirtyRate/pacedDirtyRatio)
 	isFutile := here.isSaturatedBy(limit) || there.isSaturatedBy(limit)
 	if limit < noCopyLimit && !isFutile {
@@ -285,11 +292,11 @@ func (s *source) slowForDestination(vm *VM, here, there BytesPerSecond) BytesPer
 const noCopyLimit BytesPerSecond = math.MaxFloat64
 
 // findCopyLimit returns how much of the uplink a copy may use, given its estimated full speed.
-func (u uplinkLoad) findCopyLimit(full BytesPerSecond) BytesPerSecond {
+func (u uplinkLoad) findCopyLimit(full BytesPerSecond, shares linkShares) BytesPerSecond {
 	if u.present <= busyLinkShare*u.limit || float64(full) > otherLinkFactor*u.limit {
 		return noCopyLimit
 	}
-	return BytesPerSecond(max(spareLinkShare*(u.limit-u.present), leastLinkShare*u.limit))
+	return BytesPerSecond(max(shares.spare*(u.limit-u.present), shares.least*u.limit))
 }
 
 // isSaturatedBy reports whether a copy at some speed leaves the VMs too little. Pacing it would then only prolong their wait.

@@ -17,10 +17,16 @@ const (
 	// the risk that the host has already: by 100 points for as much as its cores do in overloadSeconds.
 	leastMargin     = 0.05
 	overloadSeconds = 600
-	// Disk and network traffic varies more. Its margin is at least trafficMargin, and a gain from its history or far
-	// forecast counts only beyond what the host's cores do in trafficNoiseSeconds.
-	trafficMargin       = 0.5
-	trafficNoiseSeconds = 120
+	// Disk and network traffic varies more, so its margin is at least trafficMargin.
+	trafficMargin = 0.5
+	// Most surges of traffic end within minutes, and a copy takes the very resource that is short. So a gain counts only
+	// beyond what the host's cores do in trafficNoiseCopies times the copy, within leastTrafficNoise and mostTrafficNoise.
+	trafficNoiseCopies                  = 5
+	leastTrafficNoise, mostTrafficNoise = 40 * time.Second, 400 * time.Second
+	// Local disks need the most, and repeatedNoiseShare more for each migration of the VM within a day.
+	repeatedNoiseShare = 0.25
+	// That applies in full from fullVolatility on. A load that has been steady is taken to stay where it goes.
+	fullVolatility = 0.02
 	// The gain over a payback period counts only beyond paybackNoiseShare of what the host's cores do in that time.
 	paybackNoiseShare = 0.001
 	// repeatTime is how long after a migration only contention in the history moves a VM again.
@@ -28,8 +34,10 @@ const (
 	// reversalTime is the same for a return, which also costs reversalPrices times the price of a migration.
 	reversalTime   = 2 * time.Hour
 	reversalPrices = 20
-	// After two migrations within restlessTime, no measured demand moves a VM a third time.
-	restlessTime = time.Hour
+	// After two migrations within restlessTime, no measured demand moves a VM a third time. A full uplink does, up to
+	// maxUplinkMigrations in that time.
+	restlessTime        = time.Hour
+	maxUplinkMigrations = 4
 )
 
 // The names of the cost terms.
@@ -59,7 +67,7 @@ func (s *source) isReversal(c *candidate, to HostID) bool {
 		if s.now.Sub(vm.History.LastMoved) >= reversalTime || vm.Home.Host == to {
 			return false
 		}
-		return vm.History.LastFrom == to || vm.History.hasMovedTwiceWithin(s.now, reversalTime)
+		return vm.History.LastFrom == to || vm.History.hasMovedWithin(s.now, reversalTime, 2)
 	})
 }
 
@@ -77,9 +85,8 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	margin := riskMargin(dst.host.Limits, dst.total.Total)
 	if resource := c.saved.MainResource(); resource.IsTraffic() {
 		margin = max(margin, trafficMargin)
-		noise := min(max(0, c.saved.Later()), trafficNoiseSeconds*s.host.Limits[risk.CPU])
-		s.addTerm(&e.Cost, groupRisk, noiseTerm, noise, func() string {
-			return fmt.Sprintf("%s traffic seldom repeats its history closely enough for a small gain", resource)
+		s.addTerm(&e.Cost, groupRisk, noiseTerm, s.findTrafficNoise(c, dst), func() string {
+			return fmt.Sprintf("a surge of %s traffic seldom lasts long enough for a small gain", resource)
 		})
 	} else if s.host.IsPatient {
 		noise := min(float64(e.Gain), paybackNoiseShare*s.host.Payback.Seconds()*s.host.Limits[risk.CPU])
@@ -98,9 +105,34 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	s.addTerm(&e.Cost, groupRisk, marginTerm, margin*max(0, added), func() string {
 		return fmt.Sprintf("a margin of %s on the risk that the VM adds to the destination", measure.Percent(margin))
 	})
-	if s.isRepeat(c, dst.Host) {
+	if s.isRepeat(c, dst.Host) && !s.mayRepeatForUplink(c) {
 		s.addTerm(&e.Cost, groupRisk, unconfirmedTerm, s.sumUnconfirmedGain(c), func() string { return s.describeRepeat(c) })
 	}
+}
+
+// findTrafficNoise returns the gain that a migration for disks or uplinks must exceed.
+func (s *source) findTrafficNoise(c *candidate, dst *destination) float64 {
+	vm, seconds := c.vms[0], mostTrafficNoise.Seconds()
+	if vm.diskBytes() > 0 {
+		seconds *= 1 + repeatedNoiseShare*float64(len(vm.History.recentMigrations(s.now)))
+	} else {
+		speed := float64(max(minBandwidth, s.h.Learned.Link(dst.Host, *s.p).Bandwidth))
+		seconds = min(seconds, max(leastTrafficNoise.Seconds(), trafficNoiseCopies*vm.memoryBytes()/speed))
+	}
+
+	seconds *= min(1, s.host.FindVolatility(c.saved.MainResource())/fullVolatility)
+	return seconds * s.host.Limits[risk.CPU]
+}
+
+// mayRepeatForUplink reports whether a VM may migrate again at once: its uplink is full, and its copy costs less than the wait.
+func (s *source) mayRepeatForUplink(c *candidate) bool {
+	vm := c.vms[0]
+	return s.relievesUplink() && vm.diskBytes() == 0 && !vm.History.hasMovedWithin(s.now, restlessTime, maxUplinkMigrations)
+}
+
+// relievesUplink reports whether the host's risk is mainly that of an uplink that is nearly full now or soon.
+func (s *source) relievesUplink() bool {
+	return s.total.MainResource() == risk.Network && s.host.SoonLoad(risk.Network, &risk.Demand{}) > risk.Begins
 }
 
 func (s *source) describeRepeat(c *candidate) string {
@@ -125,12 +157,12 @@ func (s *source) sumUnconfirmedGain(c *candidate) float64 {
 
 // isRestless reports whether a VM of the candidate has migrated twice within restlessTime.
 func (s *source) isRestless(c *candidate) bool {
-	return slices.ContainsFunc(c.vms, func(vm *VM) bool { return vm.History.hasMovedTwiceWithin(s.now, restlessTime) })
+	return slices.ContainsFunc(c.vms, func(vm *VM) bool { return vm.History.hasMovedWithin(s.now, restlessTime, 2) })
 }
 
-func (h MigrationHistory) hasMovedTwiceWithin(now time.Time, within time.Duration) bool {
+func (h MigrationHistory) hasMovedWithin(now time.Time, within time.Duration, times int) bool {
 	migrations := h.recentMigrations(now)
-	return len(migrations) > 1 && now.Sub(migrations[1]) < within
+	return len(migrations) >= times && now.Sub(migrations[times-1]) < within
 }
 
 // findMeasuredShare returns the share of a candidate's gain at this host that does not depend on reservations.
@@ -161,6 +193,7 @@ func (s *source) findMeasuredHost() *risk.Host {
 		h.Held, h.sums = nil, nil
 		s.measured = new(h.stayingRiskHost(s.now, demands))
 		s.measured.Payback, s.measured.IsPatient = s.host.Payback, s.host.IsPatient
+		s.measured.WeighsUsualDay = s.host.WeighsUsualDay
 	}
 	return s.measured
 }

@@ -148,6 +148,7 @@ func newLeanSource(now time.Time, h Host, p Policy) *source {
 	s.host = h.stayingRiskHost(now, s.demands)
 	s.expectsShortage = s.isShortSoon() || s.isShortLater()
 	s.isShortInBurst = s.host.IsShortInRecentBurst()
+	s.host.WeighsUsualDay = !s.isOverloaded(risk.Disk) && !s.isOverloaded(risk.Network) // relief comes first
 	s.setPayback(h.findPayback(&s.host.Demand))
 	return s
 }
@@ -247,6 +248,7 @@ func (s *source) newDestination(o *Offer) *destination {
 	if d.whyInvalid == "" {
 		d.host = o.riskHost(s.now)
 		d.host.Payback = s.host.Payback // it is not patient, so the overload that an arrival causes now counts in full
+		d.host.WeighsUsualDay = s.host.WeighsUsualDay
 		d.total = d.host.Risk()
 	}
 	if o.Counted != nil {

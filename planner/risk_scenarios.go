@@ -34,6 +34,10 @@ func (o *Observations) ofResource(r risk.Resource) *Observed {
 	return [risk.Resources]*Observed{&o.CPU, &o.Mem, &o.Disk, &o.Network}[r]
 }
 
+// networkBurstShare of a current or recent burst counts as present demand for an uplink. Without it, relief would wait
+// up to three minutes for each surge that looks like an earlier burst.
+const networkBurstShare = 0.25
+
 // scenarios returns the VM's demand in the scenarios that hold now.
 func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) {
 	far := [risk.Resources]*predict.Forecast{&vm.Far.CPU, &vm.Far.Mem, &vm.Far.Disk, &vm.Far.Network}
@@ -55,6 +59,9 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 				risen = vm.extendRise(risk.Resource(r), seen.Now.Demand, rise, f, lookahead)
 			}
 			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(risen))
+		}
+		if risk.Resource(r) == risk.Network && seen.Now.Burst {
+			d[r].Ahead[risk.Present] += toScenario(networkBurstShare * seen.Now.BurstSize)
 		}
 		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
 		d[r].BurstVariance = toVariance(seen.BurstVariance)

@@ -47,10 +47,10 @@ func TestIncidentHasItsCauseAndResponseAfterARestart(t *testing.T) {
 	})
 }
 
-// addUploader adds a VM that has sent 750 MB/s from 14:00 to 20:00 on each day of the last two weeks.
-func addUploader(h *Host, name string) {
+// addUploader adds a VM that has sent 750 MB/s for some hours from 14:00 on each day of the last two weeks.
+func addUploader(h *Host, name string, hours int) {
 	sendAt := func(at time.Time) float64 {
-		if hour := at.Local().Hour(); hour >= 14 && hour < 20 {
+		if hour := at.Local().Hour(); hour >= 14 && hour < 14+hours {
 			return 750e6
 		}
 		return 5e6
@@ -75,8 +75,8 @@ func TestPlanAndChartShowTheDailyPeakOfAnUplink(t *testing.T) {
 		for _, name := range []string{"hv1", "hv2"} {
 			s.AddHostWithoutAgent(HostSpec{Name: name, Cores: 16, GiB: 256, Model: &hostmodel.Host{Uplink: TenGigabit}})
 		}
-		addUploader(s.Hosts[0], "backup")
-		addUploader(s.Hosts[0], "mirror")
+		addUploader(s.Hosts[0], "backup", 6)
+		addUploader(s.Hosts[0], "mirror", 6)
 		for _, h := range s.Hosts {
 			h.StartAgent()
 		}

@@ -46,3 +46,23 @@ func TestTrafficCountsOnItsOwnUplinkAndBlocksNoOperator(t *testing.T) {
 		})
 	}
 }
+
+func TestVMsThatFillAnUplinkDailyAreSeparatedHoursBefore(t *testing.T) {
+	runResources(t, func(s *resourceSite) {
+		time.Sleep(time.Until(time.Date(2026, 3, 4, 8, 0, 0, 0, time.Local)))
+		s.Config.Planner.Strategy = "relieve"
+		for _, name := range []string{"hv1", "hv2"} {
+			s.AddHostWithoutAgent(HostSpec{Name: name, Cores: 16, GiB: 256, Model: &hostmodel.Host{Uplink: TenGigabit}})
+		}
+		addUploader(s.Hosts[0], "backup", 1)
+		addUploader(s.Hosts[0], "mirror", 1)
+		for _, h := range s.Hosts {
+			h.StartAgent()
+		}
+
+		time.Sleep(20 * time.Minute)
+		if s.Where("backup") == s.Where("mirror") || len(s.ListMigrations()) != 1 {
+			s.T.Errorf("%s after %d migrations", s.DescribeLayout(), len(s.ListMigrations()))
+		}
+	})
+}

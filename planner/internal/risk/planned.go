@@ -12,11 +12,11 @@ func (w *Reweighing) WeighEvenly(first, end int) {
 		*w = make(Reweighing, HistorySteps)
 	}
 	var sum float32
-	for _, weight := range historyWeights {
+	for _, weight := range ordinaryWeights.history {
 		sum += weight
 	}
 	for step := first; step < end; step++ {
-		(*w)[step] = sum/HistorySteps - historyWeights[step]
+		(*w)[step] = sum/HistorySteps - ordinaryWeights.history[step]
 	}
 }
 

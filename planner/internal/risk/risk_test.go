@@ -22,7 +22,8 @@ func TestLackOfTrafficCountsAsThatShareOfCores(t *testing.T) {
 	cores, disk := Host{Limits: Limits{CPU: 8, Disk: 1e8}}, Host{Limits: Limits{CPU: 8, Disk: 1e8}}
 	cores.Demand[CPU].Ahead, disk.Demand[Disk].Ahead = slices.Repeat([]float32{12}, AheadSteps), slices.Repeat([]float32{1.5e8}, AheadSteps)
 	a, b := cores.Risk(), disk.Risk()
-	if math.Abs(a.Total/b.Total-1) > 1e-5 || a.NonCPU != 0 || b.NonCPU != b.Total || cores.Shortage(Present) != 4 || disk.Shortage(Present) != 4 {
+	lackedCores := b.Soon / (PresentSeconds + trafficNearSeconds)
+	if math.Abs(lackedCores-4) > 1e-5 || a.NonCPU != 0 || b.NonCPU != b.Total || cores.Shortage(Present) != 4 || disk.Shortage(Present) != 4 {
 		t.Errorf("150 %% of the cores: %+v; of the disk: %+v", a, b)
 	}
 }
