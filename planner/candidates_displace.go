@@ -29,6 +29,9 @@ type UnmetNeed struct {
 	At   time.Time `json:"at"`
 }
 
+// isPatient reports whether its source weighs migrations over a payback period, and so is in no hurry.
+func (n *Need) isPatient() bool { return n.Profile != nil && n.Profile.payback > 0 }
+
 // FreshUnmetNeeds returns those that are not too old.
 func FreshUnmetNeeds(list []UnmetNeed, now time.Time, p Policy) []UnmetNeed {
 	return slices.DeleteFunc(slices.Clone(list), func(w UnmetNeed) bool { return now.Sub(w.At) > unmetNeedBackoffs*p.RefusalBackoff })
@@ -57,7 +60,7 @@ func (s *search) askForCapacity() HostID {
 	for i := range s.options {
 		o := &s.options[i]
 		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
-		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
+		if hasKind(o.Refusals, RefuseMemory) && !s.host.IsPatient && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
 			best = o
 		}
 	}
@@ -79,7 +82,7 @@ func (s *search) askForCapacity() HostID {
 // the VMs of another host move.
 func (s *search) mayAskForCapacity(o *option) bool {
 	c := o.c
-	if s.host.IsPatient { // several slow copies in a row cost more than a better placement gains
+	if s.host.IsPatient && !s.maySwapForDailyPeak(o) { // several slow copies in a row cost more than most placements gain
 		return false
 	}
 	if s.isRepeat(c, o.To) && s.findMeasuredShare(c) > 0.5 { // the damping might keep it from following
@@ -187,6 +190,16 @@ func (s *source) hasRecurringContention() bool {
 		slices.ContainsFunc(s.h.VMs, func(vm VM) bool { return vm.Observed.CPU.Now.BurstSize >= calmCores })
 }
 
+// dailyPeakSeconds of its cores' work is what a patient host must lack on a usual day to ask for a swap.
+const dailyPeakSeconds = 80
+
+// maySwapForDailyPeak reports whether most days overload this host at the same time, and both hosts are quiet enough
+// now to have the other's VM for a while.
+func (s *source) maySwapForDailyPeak(o *option) bool {
+	load := max(s.host.SoonLoad(risk.CPU, &o.c.demand), o.dst.host.SoonLoad(risk.CPU, o.c.arrivingAt(o.dst)))
+	return load <= risk.Begins && s.host.SumUsualCPUShortage() > dailyPeakSeconds*s.host.Limits[risk.CPU]
+}
+
 // isForRisk says whether a refusal is for the risk that a VM would add.
 func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == RefuseTraffic }
 
@@ -195,7 +208,7 @@ func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == Refu
 // for a moment, so only contention that has begun or keeps recurring is worth it.
 func (s *search) askForSwap() HostID {
 	isShort := s.host.Shortage(risk.Present) > 0
-	if !isShort && !s.hasRecurringContention() {
+	if !isShort && !s.hasRecurringContention() && !s.host.IsPatient {
 		return ""
 	}
 	var wanted []*option
@@ -208,7 +221,7 @@ func (s *search) askForSwap() HostID {
 		}
 		isOftenOverloaded := riskMargin(o.dst.host.Limits, o.dst.total.Total) >= 1
 		isCalmer := o.dst.total.Later() <= calmerShare*s.total.Later()
-		if !isCalmer && (!isShort || isOftenOverloaded) {
+		if !isCalmer && !s.host.IsPatient && (!isShort || isOftenOverloaded) {
 			continue
 		}
 		wanted = append(wanted, o)
@@ -236,7 +249,11 @@ func (s *search) askForSwap() HostID {
 func (r *Round) assignSwaps(all []candidate, need *Need) {
 	demand := need.Scenarios(r.now)
 	gain := r.believeGain(need)
-	if r.weighArrival(&r.host, &demand) < gain { // it may come as it is
+	here := r.host
+	if need.isPatient() { // the gain is that of its payback period
+		here.Payback = need.Profile.payback
+	}
+	if r.weighArrival(&here, &demand) < gain { // it may come as it is
 		return
 	}
 	// What the other host has without that VM, if it is as large as this one. Only a probe tells.
@@ -246,14 +263,17 @@ func (r *Round) assignSwaps(all []candidate, need *Need) {
 		rest := toScenario(share*other.Limits[resource] - demand.At(risk.Resource(resource), risk.Present))
 		other.Demand[resource].Ahead = slices.Repeat([]float32{rest}, risk.AheadSteps)
 	}
-	// The other host has both VMs until its own has left.
-	overlap := float64(need.Memory) * mib / float64(max(minBandwidth, r.h.Learned.Link(need.From, *r.p).Bandwidth))
+	// The other host has both VMs until its own has left. A patient one asks only when that costs it nothing.
+	overlap := 0.0
+	if !need.isPatient() {
+		overlap = float64(need.Memory) * mib / float64(max(minBandwidth, r.h.Learned.Link(need.From, *r.p).Bandwidth))
+	}
 	for i := range all {
 		c := &all[i]
 		if len(c.vms) > 1 || c.duty != "" || !r.canFreeCapacity(c) {
 			continue
 		}
-		after := r.host.Without(&c.demand)
+		after := here.Without(&c.demand)
 		part := CoreSeconds(gain - r.weighArrival(&after, &demand) - c.demand.At(risk.CPU, risk.Present)*overlap)
 		added := CoreSeconds(other.Added(&c.demand).Total)
 		if part > r.p.Price() && (c.displacedFor == nil || part-added > c.capacityGain-c.swapRisk) {

@@ -53,7 +53,8 @@ func (s *source) isOverloaded(r risk.Resource) bool { return s.host.SoonLoad(r, 
 // hasUrgentNeed reports whether something is at stake that the history of the CPU cannot weigh: another resource, a
 // reservation, or an overloaded peer that asks for capacity.
 func (s *source) hasUrgentNeed() bool {
-	return s.excess > 0 && !s.isExcessHarmless() || len(s.h.UnmetNeeds) > 0 || s.lacksReservedCores() ||
+	isUrgent := func(unmet UnmetNeed) bool { return !unmet.Need.isPatient() }
+	return s.excess > 0 && !s.isExcessHarmless() || slices.ContainsFunc(s.h.UnmetNeeds, isUrgent) || s.lacksReservedCores() ||
 		slices.ContainsFunc([]risk.Resource{risk.Memory, risk.Disk, risk.Network}, s.isOverloaded)
 }
 
