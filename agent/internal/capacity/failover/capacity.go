@@ -28,42 +28,50 @@ const (
 	keepFactor = 4
 )
 
+// keptCapacity is an answer that is reused for a while.
+type keptCapacity struct {
+	answer api.Capacity
+	until  time.Time
+}
+
 // Capacity says whether the cluster's VMs fit without one of its hosts or zones.
 func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
+	return s.reuseOrCheck(ctx, withSpareHosts)
+}
+
+// CheckFailover is Capacity without the spare hosts.
+func (s *Checker) CheckFailover(ctx context.Context) (api.Capacity, error) {
+	return s.reuseOrCheck(ctx, withoutSpareHosts)
+}
+
+func (s *Checker) reuseOrCheck(ctx context.Context, scope queryScope) (api.Capacity, error) {
 	done, err := s.checking.Acquire(ctx)
 	if err != nil {
 		return api.Capacity{}, err
 	}
 	defer done()
-	began := time.Now()
-	if began.Before(s.capacityUntil) {
-		return s.capacity, nil
+
+	began, kept := time.Now(), &s.kept[scope]
+	if began.Before(kept.until) {
+		return kept.answer, nil
 	}
-	out, err := s.checkCapacity(context.WithoutCancel(ctx), api.Scenario{}, s.opts.GatherLevels, withSpareHosts) // others get the answer too
+
+	out, err := s.checkCapacity(context.WithoutCancel(ctx), api.Scenario{}, s.opts.GatherLevels, scope) // others get the answer too
 	if err == nil {
-		s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
+		*kept = keptCapacity{out, time.Now().Add(keepFactor * time.Since(began))}
 	}
 	return out, err
 }
 
 // CapacityIf is Capacity after a change to the cluster, which must be normalized.
 func (s *Checker) CapacityIf(ctx context.Context, asked api.Scenario) (api.Capacity, error) {
-	return s.checkUncached(ctx, asked, withSpareHosts)
-}
-
-// CheckFailover is Capacity without the spare hosts.
-func (s *Checker) CheckFailover(ctx context.Context) (api.Capacity, error) {
-	return s.checkUncached(ctx, api.Scenario{}, withoutSpareHosts)
-}
-
-func (s *Checker) checkUncached(ctx context.Context, asked api.Scenario, scope queryScope) (api.Capacity, error) {
 	done, err := s.checking.Acquire(ctx)
 	if err != nil {
 		return api.Capacity{}, err
 	}
 	began := time.Now()
 	defer func() { time.AfterFunc(time.Since(began), done) }() // readers can keep the cluster busy only half of the time
-	return s.checkCapacity(ctx, asked, s.opts.GatherLevels, scope)
+	return s.checkCapacity(ctx, asked, s.opts.GatherLevels, withSpareHosts)
 }
 
 func describeCapacity(g *survey.Reports, losses *room.Losses, unplaced []room.Move) api.Capacity {

@@ -49,9 +49,8 @@ type Checker struct {
 	missing        missingReports
 
 	checking work.Semaphore
-	// capacity is the last answer, which is reused until capacityUntil. Both are guarded by checking.
-	capacity      api.Capacity
-	capacityUntil time.Time
+	// kept has the last answer of each scope, and is guarded by checking.
+	kept [queryScopes]keptCapacity
 }
 
 // New returns a Checker.

@@ -30,6 +30,7 @@ type queryScope int
 const (
 	withSpareHosts queryScope = iota
 	withoutSpareHosts
+	queryScopes
 )
 
 // capacityQuery is the work on one api.Capacity.

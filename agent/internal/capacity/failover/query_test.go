@@ -78,6 +78,11 @@ func TestFailoverCheckDoesNotWaitForSpareHosts(t *testing.T) {
 		if err != nil || !got.Fits || got.Runway == nil || got.Surplus != nil || time.Since(began) != 15*time.Second {
 			t.Errorf("after %v: %+v; error %v", time.Since(began), got, err)
 		}
+
+		again, err := h.CheckFailover(t.Context())
+		if err != nil || !again.At.Equal(got.At) || time.Since(began) != 15*time.Second {
+			t.Errorf("the next answer is from %v, after %v; error %v", again.At, time.Since(began), err)
+		}
 	})
 }
 
