@@ -27,7 +27,7 @@ const (
 	listedHours = 8
 )
 
-const listedMethod = "Each site runs in mode `advise`, so its overloads are not relieved: the CPU sites for their first 8 hours, and the others whole, " +
+const listedMethod = "Each site runs in mode `advise`, so its overloads are not relieved, for its first 8 hours at most, " +
 	"in one timing. The truth is the share of each minute that each VM has lost to its host or to shared storage. " +
 	"For CPU that is its share of the host's excess demand, divided by its own demand, or by one core if that is more.\n\n" +
 	"- A **true incident** is a run of minutes on one host in which a VM lost at least 10 %, with pauses of up to 15 minutes, " +
@@ -35,7 +35,8 @@ const listedMethod = "Each site runs in mode `advise`, so its overloads are not 
 	"- It is **found** if a listed incident of that host overlaps it.\n" +
 	"- A listed incident is **false** if no VM of its hosts truly lost half a minute during it, or if it only repeats a true incident " +
 	"that another one has found. The rest are real, but milder than a true one.\n\n" +
-	"These definitions were fixed first. The list's thresholds were then lowered once, after a run on all of these sites, so none is held out."
+	"These definitions were fixed first. The list's thresholds were then lowered once, " +
+	"after a run on these CPU sites and on earlier sites of the other resources."
 
 // listedFigures are part of the last line.
 type listedFigures struct {

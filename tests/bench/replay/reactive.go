@@ -54,18 +54,16 @@ type reactiveBalancer struct {
 func (s *resourceSite) playReactive(ctx context.Context, t *testing.T, rule reactiveRule) (o outcome) {
 	s.run(t, planner.ModeAuto, func(cluster *sites.Site) {
 		b := &reactiveBalancer{reactiveRule: rule, resourceSite: s, placement: slices.Clone(s.start)}
-		watching, stop := context.WithCancel(ctx)
 		migrations := make(chan int)
-		go func() { migrations <- b.balance(watching, cluster) }()
+		go func() { migrations <- b.balance(ctx, cluster) }()
 
 		o = s.watch(ctx, cluster, func() {})
-		stop()
 		o.Migrations = <-migrations
 	})
 	return o
 }
 
-// balance returns the number of its migrations, once ctx and all of them have ended.
+// balance returns the number of its migrations, once the replay and all of them have ended.
 func (b *reactiveBalancer) balance(ctx context.Context, cluster *sites.Site) (migrations int) {
 	var copies sync.WaitGroup
 	defer copies.Wait()
@@ -76,7 +74,7 @@ func (b *reactiveBalancer) balance(ctx context.Context, cluster *sites.Site) (mi
 	}
 
 	time.Sleep(time.Until(timeOf(b.Interval)))
-	for ctx.Err() == nil && secondOf(time.Now()) < b.seconds {
+	for b.isPlaying(ctx) {
 		for _, m := range b.chooseMigrations(secondOf(time.Now())) {
 			migrations++
 			copies.Go(func() {
@@ -91,9 +89,13 @@ func (b *reactiveBalancer) balance(ctx context.Context, cluster *sites.Site) (mi
 	return migrations
 }
 
+func (b *reactiveBalancer) isPlaying(ctx context.Context) bool {
+	return ctx.Err() == nil && secondOf(time.Now()) < b.seconds
+}
+
 func (b *reactiveBalancer) awaitSlowMinute(ctx context.Context, cluster *sites.Site) {
 	before := make([]float64, len(b.vms))
-	for isSlow := false; !isSlow && ctx.Err() == nil; {
+	for isSlow := false; !isSlow && b.isPlaying(ctx); {
 		time.Sleep(time.Minute)
 		for vm := range b.vms {
 			lost := cluster.World.Resources().Loss(b.vms[vm].Name).Contention()
