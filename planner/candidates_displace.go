@@ -60,7 +60,8 @@ func (s *search) askForCapacity() HostID {
 	for i := range s.options {
 		o := &s.options[i]
 		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
-		if hasKind(o.Refusals, RefuseMemory) && !s.host.IsPatient && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
+		lacksOnlyMemory := hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other)
+		if lacksOnlyMemory && !s.host.IsPatient && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
 			best = o
 		}
 	}
