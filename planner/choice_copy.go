@@ -255,11 +255,13 @@ func (s *source) planPacedCopy(vm *VM, link LinkEstimate, dst *destination) copy
 		there = findCopyUplink(&dst.host, MeasureIn, full)
 		diskSpeed = s.slowForDestination(vm, diskSpeed, dst.Channels.findCopySpeed(vm, dst.DiskCopySpeed))
 	}
-	// The limit also applies above the link's estimate, which an earlier copy on a busy uplink may have lowered.
+
 	shares := gentleShares
 	if s.total.MainResource() == risk.Network {
 		shares, here.near, there.near = reliefShares, 0, 0 // a forecast of traffic is too uncertain to give up pacing
 	}
+
+	// The limit also applies above the link's estimate, which an earlier copy on a busy uplink may have lowered.
 	limit := min(here.findCopyLimit(full, shares), there.findCopyLimit(full, shares))
 	limit = max(limit, plan.dirtyRate/pacedDirtyRatio)
 	isFutile := here.isSaturatedBy(limit) || there.isSaturatedBy(limit)

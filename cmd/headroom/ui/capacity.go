@@ -50,8 +50,8 @@ func (scope capacityScope) askCapacity(ctx context.Context, client *api.Client) 
 	return capacity, newGap("The search for spare hosts", errPending), err
 }
 
-// lacks reports whether an answer with a gap is too little for the scope.
-func (scope capacityScope) lacks(spareHosts gap) bool {
+// needsNewAnswer reports whether an answer with a gap is too little for the scope.
+func (scope capacityScope) needsNewAnswer(spareHosts gap) bool {
 	return scope == withSpareHosts && spareHosts.IsPending
 }
 
@@ -106,7 +106,7 @@ func (s *Server) showCapacity(r *http.Request) (page, error) {
 	scope := s.chooseCapacityScope(r, c)
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
-	if time.Since(kept.at) > capacityPageTime || form.Encode() != kept.body.Form.Encode() || scope.lacks(kept.body.SpareHosts) {
+	if time.Since(kept.at) > capacityPageTime || form.Encode() != kept.body.Form.Encode() || scope.needsNewAnswer(kept.body.SpareHosts) {
 		body := capacityBody{Host: c.AskedBy, Members: c.Hosts, Form: form, MayChange: !s.opts.ReadOnly, IdleWatts: s.opts.IdleWatts,
 			isAssessed: s.assessment != nil, scope: scope}
 		if s.opts.Client.IsRemote() {

@@ -78,7 +78,7 @@ func (s *Server) showReport(r *http.Request) (page, error) {
 		return page{name: "report", Title: "Report", Frame: s.newFrame(c, "report"), Body: newAssessedReport(s.assessment)}, nil
 	}
 
-	report, err := s.reports.get(r.Context(), s.opts.Client, s.chooseCapacityScope(r, c))
+	report, err := s.reports.loadReport(r.Context(), s.opts.Client, s.chooseCapacityScope(r, c))
 	if err != nil {
 		return page{}, err
 	}
@@ -93,11 +93,11 @@ type reportCache struct {
 	last   *reportBody
 }
 
-func (c *reportCache) get(ctx context.Context, client *api.Client, scope capacityScope) (*reportBody, error) {
+func (c *reportCache) loadReport(ctx context.Context, client *api.Client, scope capacityScope) (*reportBody, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	isRecent := c.last != nil && time.Since(c.at) < reportPageTime
-	if isRecent && !scope.lacks(c.last.SpareHosts) {
+	if isRecent && !scope.needsNewAnswer(c.last.SpareHosts) {
 		return c.last, nil
 	}
 

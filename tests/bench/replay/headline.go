@@ -35,11 +35,9 @@ func (d duel) migrationRatio() float64 {
 // duels are those of one kind of site.
 type duels []duel
 
-func (all duels) keep(isKept func(duel) bool) duels {
-	return slices.DeleteFunc(slices.Clone(all), func(d duel) bool { return !isKept(d) })
+func (all duels) keepHeldOut() duels {
+	return slices.DeleteFunc(slices.Clone(all), func(d duel) bool { return !d.isHeldOut })
 }
-
-func (all duels) keepHeldOut() duels { return all.keep(func(d duel) bool { return d.isHeldOut }) }
 
 // findMean returns the geometric mean of a ratio; nil without any duel.
 func (all duels) findMean(ratio func(duel) float64) *float64 {

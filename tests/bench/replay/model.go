@@ -82,10 +82,9 @@ func (vm *modelVM) needAt(at time.Time) hostmodel.Need {
 // run calls fn with the site's hosts and VMs. No agent runs yet.
 func (s *modelSite) run(t *testing.T, mode planner.Mode, fn func(*sites.Site)) {
 	sites.Run(t, string(mode), func(cluster *sites.Site) {
+		cluster.UseDefaults()
 		if s.isCoarse {
 			coarsenSteps(cluster)
-		} else {
-			cluster.UseDefaults()
 		}
 
 		for _, spec := range s.hosts {
@@ -103,7 +102,6 @@ func (s *modelSite) run(t *testing.T, mode planner.Mode, fn func(*sites.Site)) {
 func coarsenSteps(cluster *sites.Site) {
 	const step = 5 * time.Second
 
-	cluster.UseDefaults()
 	cluster.World.DemandStep = step
 	c := &cluster.Config
 	c.Sampling.Interval = config.DurationOf(step)

@@ -55,7 +55,7 @@ func (s *resourceSite) playReactive(ctx context.Context, t *testing.T, rule reac
 	s.run(t, planner.ModeAuto, func(cluster *sites.Site) {
 		b := &reactiveBalancer{reactiveRule: rule, resourceSite: s, placement: slices.Clone(s.start)}
 		migrations := make(chan int)
-		go func() { migrations <- b.balance(ctx, cluster) }()
+		go func() { migrations <- b.relieveHosts(ctx, cluster) }()
 
 		o = s.watch(ctx, cluster, func() {})
 		o.Migrations = <-migrations
@@ -63,8 +63,8 @@ func (s *resourceSite) playReactive(ctx context.Context, t *testing.T, rule reac
 	return o
 }
 
-// balance returns the number of its migrations, once the replay and all of them have ended.
-func (b *reactiveBalancer) balance(ctx context.Context, cluster *sites.Site) (migrations int) {
+// relieveHosts returns the number of its migrations, once the replay and all of them have ended.
+func (b *reactiveBalancer) relieveHosts(ctx context.Context, cluster *sites.Site) (migrations int) {
 	var copies sync.WaitGroup
 	defer copies.Wait()
 

@@ -32,7 +32,7 @@ type comparison struct {
 func (o *options) measureResourceSite(ctx context.Context, t *testing.T, recipe resourceRecipe) *resourceResult {
 	s := o.drawResourceSite(ctx, t, recipe)
 	s.isCoarse = o.isCoarse
-	r := &resourceResult{Name: s.name, Kind: s.kind, Role: s.role, Description: s.describe()}
+	r := &resourceResult{Name: s.name, Kind: s.kind, Role: s.role, Description: s.formatDescription()}
 
 	balloonLimit := 0.0
 	if s.balloonsAt > 0 || s.hasLimitToLearn() && o.timing == 0 {

@@ -37,7 +37,7 @@ const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB. 
   Sites with disks or balloons are also played once before these last two are known. The baseline is then told them after the first slow minute.
 `
 
-func (s *resourceSite) describe() string {
+func (s *resourceSite) formatDescription() string {
 	detail := map[kind]string{
 		memoryKind:  "the host swaps",
 		diskKind:    fmt.Sprintf("requests of %.0f KiB", s.requestBytes/1024),

@@ -80,8 +80,8 @@ func (s *resourceSite) fitTraffic(capacity float64) {
 
 	s.capacity = capacity
 	s.scaleVMs(capacity / resourceVMs)
+	s.editScarceSeries(func(series *workload.Series) { series.Limit = maxVMShare * capacity })
 	for range rounds {
-		s.editScarceSeries(func(series *workload.Series) { series.Limit = maxVMShare * capacity })
 		factor := capacity / s.findNeededCapacity()
 		s.editScarceSeries(func(series *workload.Series) { series.Scale *= factor })
 	}
