@@ -25,6 +25,7 @@ func (f *fakeSource) Reservations(context.Context) (Reservations, error) {
 func (f *fakeSource) Capacity(context.Context) (Capacity, error) {
 	return Capacity{Hosts: []Loss{{Homeless: []HomelessVM{{}}}}, Zones: []Loss{}, More: []MoreVMs{{}}, Silent: noUnreachable}, nil
 }
+func (f *fakeSource) CheckFailover(ctx context.Context) (Capacity, error) { return f.Capacity(ctx) }
 func (f *fakeSource) CapacityIf(ctx context.Context, _ Scenario) (Capacity, error) {
 	return f.Capacity(ctx)
 }
