@@ -142,6 +142,9 @@ func (a *activity) printDecisions(w io.Writer) {
 		for ; len(all) > 0 && all[0].At.Sub(epoch) < end; all = all[1:] {
 			d := &all[0]
 			fmt.Fprintln(w, d.At.Sub(epoch).Round(time.Second), d.Host, d.Action, d.VM, d.To, d.Cause, d.Reason)
+			if d.Action == planner.ActionStuck {
+				fmt.Fprintf(w, "    refused by %+v\n", d.Refused)
+			}
 		}
 		if lost > slowShare*60 {
 			fmt.Fprintf(w, "%v truth: %.0f lost in this minute\n", end, lost)

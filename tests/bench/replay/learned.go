@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -52,12 +51,12 @@ func (l storedLimits) storeOn(t *testing.T, host *sites.Host) {
 // hasLimitToLearn is false for an uplink, whose port tells its speed.
 func (r resourceRecipe) hasLimitToLearn() bool { return r.kind == diskKind || r.balloonsAt > 0 }
 
-// listKnownLimits returns those of each host. balloonLimit is one that agents have learned on this site.
-func (s *resourceSite) listKnownLimits(balloonLimit float64) (all []storedLimits) {
+// listKnownLimits returns the true ones of each host.
+func (s *resourceSite) listKnownLimits() (all []storedLimits) {
 	for _, host := range s.hosts {
 		var limits storedLimits
-		if balloonLimit > 0 {
-			limits.Balloons = storedLimit{Value: balloonLimit, ExpiresAt: limitsExpireAt}
+		if s.balloonsAt > 0 {
+			limits.Balloons = storedLimit{Value: s.capacity, ExpiresAt: limitsExpireAt}
 		}
 		if s.kind == diskKind {
 			limits.Storages = s.describeDisks(host.Model)
@@ -78,21 +77,4 @@ func (s *resourceSite) describeDisks(host *hostmodel.Host) map[string]storedStor
 			UsualLatency: disk.Latency.Seconds()}
 	}
 	return storages
-}
-
-func readBalloonLimit(cluster *sites.Site) (lowest float64) {
-	for _, host := range cluster.Hosts {
-		var limits storedLimits
-		text, exists, err := host.Store.Blob(limitsBlob)
-		if err == nil && exists {
-			err = json.Unmarshal(text, &limits)
-		}
-		if err != nil {
-			cluster.T.Fatal(err)
-		}
-		if value := limits.Balloons.Value; value > 0 {
-			lowest = min(value, cmp.Or(lowest, value))
-		}
-	}
-	return lowest
 }

@@ -34,7 +34,7 @@ type modelSite struct {
 	vms     []modelVM
 	start   []int // the host of each VM
 	seconds int
-	// overcommit is how many times a host's memory the baseline may allocate.
+	// overcommit is how many times a host's memory the baseline may allocate. Agents are told it with knownLimits.
 	overcommit float64
 	// timing chooses the bursts, the noise, and when and in which order the agents start.
 	timing int
@@ -85,6 +85,9 @@ func (s *modelSite) run(t *testing.T, mode planner.Mode, fn func(*sites.Site)) {
 		cluster.UseDefaults()
 		if s.isCoarse {
 			coarsenSteps(cluster)
+		}
+		if s.knownLimits != nil {
+			cluster.Config.Planner.MemoryOvercommit = s.overcommit
 		}
 
 		for _, spec := range s.hosts {
@@ -173,8 +176,6 @@ type outcome struct {
 	ByCause [lossCauses]float64 `json:",omitzero"`
 	// minutes split it too.
 	minutes []watchedMinute
-	// balloonLimit is the lowest that an agent has learned; 0: none has.
-	balloonLimit float64
 }
 
 // watchedMinute has an entry for each VM.
@@ -241,7 +242,6 @@ func (s *modelSite) playAgents(ctx context.Context, t *testing.T) (o outcome, a 
 		s.startAgents(cluster)
 		o = s.watch(ctx, cluster, func() {})
 		o.Migrations = len(cluster.ListMigrations())
-		o.balloonLimit = readBalloonLimit(cluster)
 		a.decisions, a.lostByMinute = readAllDecisions(cluster), o.sumMinutes()
 	})
 	return o, a

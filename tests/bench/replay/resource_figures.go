@@ -18,6 +18,7 @@ type resourceFigures struct {
 	HeldOutNetwork    *float64 `json:"held_out_network_baseline_ratio"`
 	UnlearnedDisk     *float64 `json:"unlearned_disk_baseline_ratio"`
 	Memory            *float64 `json:"memory_baseline_ratio"`
+	DefaultMemory     *float64 `json:"default_memory_baseline_ratio"`
 	SMT               *float64 `json:"smt_baseline_ratio"`
 }
 
@@ -72,7 +73,13 @@ func keepKind(results []*resourceResult, k kind) []*resourceResult {
 	return slices.DeleteFunc(slices.Clone(results), func(r *resourceResult) bool { return r.Kind != k })
 }
 
-const unlearnedSuffix = ", before the limit is learned"
+// nameUnlearned returns the row of the headline that has resourceResult.Unlearned.
+func (k kind) nameUnlearned() string {
+	if k == memoryKind {
+		return "memory, default overcommit"
+	}
+	return string(k) + ", before the limit is learned"
+}
 
 func newResourceHeadline(results []*resourceResult, released []referenceRun) (h headline) {
 	for _, k := range kinds {
@@ -85,7 +92,7 @@ func newResourceHeadline(results []*resourceResult, released []referenceRun) (h 
 		}
 		for _, r := range ofKind {
 			if r.Unlearned != nil {
-				h.addDuel(string(k)+unlearnedSuffix, r.newDuel(0, r.Unlearned.Agents, r.Unlearned.Baseline))
+				h.addDuel(k.nameUnlearned(), r.newDuel(0, r.Unlearned.Agents, r.Unlearned.Baseline))
 			}
 		}
 	}
@@ -100,8 +107,9 @@ func computeResourceFigures(h headline) resourceFigures {
 		TrafficMigrations: slices.Concat(disk, network).findMean(duel.migrationRatio),
 		HeldOutDisk:       disk.keepHeldOut().findMean(duel.lossRatio),
 		HeldOutNetwork:    network.keepHeldOut().findMean(duel.lossRatio),
-		UnlearnedDisk:     h.byKind[string(diskKind)+unlearnedSuffix].findMean(duel.lossRatio),
+		UnlearnedDisk:     h.byKind[diskKind.nameUnlearned()].findMean(duel.lossRatio),
 		Memory:            h.byKind[string(memoryKind)].findMean(duel.lossRatio),
+		DefaultMemory:     h.byKind[memoryKind.nameUnlearned()].findMean(duel.lossRatio),
 		SMT:               h.byKind[string(smtKind)].findMean(duel.lossRatio),
 	}
 }

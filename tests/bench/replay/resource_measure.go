@@ -17,7 +17,7 @@ type resourceResult struct {
 	Description string
 	// Timings are played with known limits.
 	Timings []comparison
-	// Unlearned is the first of them before any limit is known; nil: the site has none to learn.
+	// Unlearned is the first of them before agents know any limit, that of overcommit included; nil: the site has none.
 	Unlearned *comparison `json:",omitempty"`
 }
 
@@ -34,13 +34,11 @@ func (o *options) measureResourceSite(ctx context.Context, t *testing.T, recipe 
 	s.isCoarse = o.isCoarse
 	r := &resourceResult{Name: s.name, Kind: s.kind, Role: s.role, Description: s.formatDescription()}
 
-	balloonLimit := 0.0
-	if s.balloonsAt > 0 || s.hasLimitToLearn() && o.timing == 0 {
+	if (s.hasLimitToLearn() || s.kind == memoryKind) && o.timing == 0 {
 		r.Unlearned = new(o.comparePolicies(ctx, t, s))
-		balloonLimit = r.Unlearned.Agents.balloonLimit
 	}
 
-	s.knownLimits = s.listKnownLimits(balloonLimit)
+	s.knownLimits = s.listKnownLimits()
 	fromPast := *s
 	fromPast.start = s.tabulateLoads(pastWeek).searchPlacement(s.start)
 	for timing := range s.countTimings() {

@@ -30,11 +30,14 @@ const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB. 
   downtime and a tenth of the VM's work while its memory is copied.
 - Each site uses the first seed at which no host is full for the first 30 minutes, one is full for 15 minutes later, the VMs lose
   0.5 % of their time, and some fixed placement avoids half of that loss, or 90 % for memory and SMT. No balancer's result enters that choice.
-- Agents start with a week of each VM's demand. The only changed setting is ` + "`disks=\"move\"`" + ` at the disk sites.
+- Agents start with a week of each VM's demand. The disk sites set ` + "`disks=\"move\"`" + `.
 - The baseline migrates on the same simulated hosts, from the same placement. It sees the true demand of its last interval, and the true
   capacity of each pool without the host's own use. It uses no history, and does not pace its copies.
 - **Both are told the same limits:** the speed of the uplinks, the physical cores, each disk's capacity, and where balloons inflate.
   Sites with disks or balloons are also played once before these last two are known. The baseline is then told them after the first slow minute.
+- **Both may allocate four times a host's memory** at the memory sites: headroom has ` + "`planner.memory_overcommit = 4`" + `. These sites are also
+  played once without that setting and without a learned limit, while the baseline keeps its ratio. headroom then overcommits about as far
+  as the operator has, and keeps a margin above each guest's peak.
 `
 
 func (s *resourceSite) formatDescription() string {
@@ -62,7 +65,7 @@ func (s *resourceSite) formatDescription() string {
 
 func showResourceSites(page *report.Page, results []*resourceResult) {
 	var table strings.Builder
-	table.WriteString("| site | without migrations | headroom | baseline | ratio | range | headroom, not learned | baseline, not learned |\n")
+	table.WriteString("| site | without migrations | headroom | baseline | ratio | range | headroom, no limit known | baseline, no limit known |\n")
 	table.WriteString("| --- |" + strings.Repeat(" --: |", 7) + "\n")
 	for _, r := range results {
 		sum, n := r.sumTimings(), len(r.Timings)

@@ -52,7 +52,7 @@ func (o *options) rankRules(ctx context.Context, t *testing.T, k kind) (ranked [
 		}
 
 		s := o.drawResourceSite(ctx, t, recipe)
-		s.isCoarse, s.knownLimits = true, s.listKnownLimits(0)
+		s.isCoarse, s.knownLimits = true, s.listKnownLimits()
 		for timing := range rankedTimings {
 			s.setTiming(ctx, t, timing)
 			for _, rule := range listRules() {
