@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -56,12 +55,16 @@ func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy
 // askForCapacity asks the host to make room at which a move would gain most, if memory alone stands
 // against it, or else a host for an exchange. It returns that host; empty: there is none. Advice makes nobody move.
 func (s *search) askForCapacity() HostID {
+	if s.host.IsPatient { // several slow copies in a row cost more than most placements gain
+		return s.askForSwap()
+	}
+
 	var best *option
 	for i := range s.options {
 		o := &s.options[i]
 		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
 		lacksOnlyMemory := hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other)
-		if lacksOnlyMemory && !s.host.IsPatient && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
+		if lacksOnlyMemory && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
 			best = o
 		}
 	}
@@ -83,9 +86,6 @@ func (s *search) askForCapacity() HostID {
 // the VMs of another host move.
 func (s *search) mayAskForCapacity(o *option) bool {
 	c := o.c
-	if s.host.IsPatient && !s.maySwapForDailyPeak(o) { // several slow copies in a row cost more than most placements gain
-		return false
-	}
 	if s.isRepeat(c, o.To) && s.findMeasuredShare(c) > 0.5 { // the damping might keep it from following
 		return false
 	}
@@ -167,118 +167,3 @@ func (r *Round) canFreeCapacity(c *candidate) bool {
 // capacityRefused stands for the host in the back-off of a VM that was to make room and that no host
 // took. Other VMs are tried meanwhile.
 const capacityRefused HostID = "*room"
-
-// Where all hosts are nearly full, any VM that would relieve a host is too large for the others, so
-// no single move lowers the risk. The host then asks its least busy peer for an exchange, as it asks
-// for memory in candidates_displace.go. The peer decides for itself: it sends a smaller VM away, mostly to the
-// host that asked, if both moves together gain more than they cost. Then the larger one follows.
-
-// maxSwapAsks is about how many of its VMs a host asks at once.
-const maxSwapAsks = 3
-
-// Known bursts are not part of the present demand, so their contention shows only in the history.
-const (
-	// recurringSeconds of its cores' work is the risk from which a host with bursts asks for an exchange.
-	recurringSeconds = 100
-	// It asks only a host with at most calmerShare of its risk, and must be rid of leastRelief of that risk.
-	calmerShare = 0.5
-	leastRelief = 0.25
-)
-
-// hasRecurringContention reports whether bursts keep overloading this host.
-func (s *source) hasRecurringContention() bool {
-	return s.total.Later() > recurringSeconds*s.host.Limits[risk.CPU] &&
-		slices.ContainsFunc(s.h.VMs, func(vm VM) bool { return vm.Observed.CPU.Now.BurstSize >= calmCores })
-}
-
-// dailyPeakSeconds of its cores' work is what a patient host must lack on a usual day to ask for a swap.
-const dailyPeakSeconds = 80
-
-// maySwapForDailyPeak reports whether most days overload this host at the same time, and both hosts are quiet enough
-// now to have the other's VM for a while.
-func (s *source) maySwapForDailyPeak(o *option) bool {
-	load := max(s.host.SoonLoad(risk.CPU, &o.c.demand), o.dst.host.SoonLoad(risk.CPU, o.c.arrivingAt(o.dst)))
-	return load <= risk.Begins && s.host.SumUsualCPUShortage() > dailyPeakSeconds*s.host.Limits[risk.CPU]
-}
-
-// isForRisk says whether a refusal is for the risk that a VM would add.
-func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == RefuseTraffic }
-
-// askForSwap asks the least busy of the probed hosts to exchange VMs, if risk alone stands against
-// their moves. It returns that host; empty: there is none. The first move makes this host busier
-// for a moment, so only contention that has begun or keeps recurring is worth it.
-func (s *search) askForSwap() HostID {
-	isShort := s.host.Shortage(risk.Present) > 0
-	if !isShort && !s.hasRecurringContention() && !s.host.IsPatient {
-		return ""
-	}
-	var wanted []*option
-	var to *destination
-	for i := range s.options {
-		o := &s.options[i]
-		isOther := func(r Refusal) bool { return !r.isForRisk() && r.Kind != RefuseGain }
-		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForCapacity(o) || o.dst.host.Shortage(risk.Present) > 0 {
-			continue
-		}
-		isOftenOverloaded := riskMargin(o.dst.host.Limits, o.dst.total.Total) >= 1
-		isCalmer := o.dst.total.Later() <= calmerShare*s.total.Later()
-		if !isCalmer && !s.host.IsPatient && (!isShort || isOftenOverloaded) {
-			continue
-		}
-		wanted = append(wanted, o)
-		if to == nil || o.dst.host.Share(risk.Present, &risk.Demand{}) < to.host.Share(risk.Present, &risk.Demand{}) {
-			to = o.dst
-		}
-	}
-	if to == nil {
-		return ""
-	}
-	wanted = slices.DeleteFunc(wanted, func(o *option) bool { return o.To != to.Host })
-	s.rng.Shuffle(len(wanted), func(i, j int) { wanted[i], wanted[j] = wanted[j], wanted[i] }) // the next round tries others
-	for _, o := range lists.First(wanted, maxSwapAsks) {
-		need := s.needOf(o.c, o.c.vms[0])
-		need.Tentative = false
-		if !isShort {
-			need.Gain -= CoreSeconds(leastRelief * s.total.Total)
-		}
-		s.probe(need, []HostID{to.Host})
-	}
-	return to.Host
-}
-
-// assignSwaps gives each candidate that would make the need of another host fit what that gains.
-func (r *Round) assignSwaps(all []candidate, need *Need) {
-	demand := need.Scenarios(r.now)
-	gain := r.believeGain(need)
-	here := r.host
-	if need.isPatient() { // the gain is that of its payback period
-		here.Payback = need.Profile.payback
-	}
-	if r.weighArrival(&here, &demand) < gain { // it may come as it is
-		return
-	}
-	// What the other host has without that VM, if it is as large as this one. Only a probe tells.
-	other := r.host.Emptied()
-	other.Channels = Channels{}.ByResource()
-	for resource, share := range [risk.Resources]float64{need.SourceLoad, 0, need.SourceDiskLoad, need.SourceNetworkLoad} {
-		rest := toScenario(share*other.Limits[resource] - demand.At(risk.Resource(resource), risk.Present))
-		other.Demand[resource].Ahead = slices.Repeat([]float32{rest}, risk.AheadSteps)
-	}
-	// The other host has both VMs until its own has left. A patient one asks only when that costs it nothing.
-	overlap := 0.0
-	if !need.isPatient() {
-		overlap = float64(need.Memory) * mib / float64(max(minBandwidth, r.h.Learned.Link(need.From, *r.p).Bandwidth))
-	}
-	for i := range all {
-		c := &all[i]
-		if len(c.vms) > 1 || c.duty != "" || !r.canFreeCapacity(c) {
-			continue
-		}
-		after := here.Without(&c.demand)
-		part := CoreSeconds(gain - r.weighArrival(&after, &demand) - c.demand.At(risk.CPU, risk.Present)*overlap)
-		added := CoreSeconds(other.Added(&c.demand).Total)
-		if part > r.p.Price() && (c.displacedFor == nil || part-added > c.capacityGain-c.swapRisk) {
-			c.displacedFor, c.capacityGain, c.swapRisk = need, part, added
-		}
-	}
-}

@@ -120,8 +120,15 @@ func (s *source) findTrafficNoise(c *candidate, dst *destination) float64 {
 		seconds = min(seconds, max(leastTrafficNoise.Seconds(), trafficNoiseCopies*vm.memoryBytes()/speed))
 	}
 
-	seconds *= min(1, s.host.FindVolatility(c.saved.MainResource())/fullVolatility)
+	seconds *= min(1, s.findVolatility(c.saved.MainResource())/fullVolatility)
 	return seconds * s.host.Limits[risk.CPU]
+}
+
+func (s *source) findVolatility(r risk.Resource) float64 {
+	if s.volatilities[r] == nil {
+		s.volatilities[r] = new(s.host.FindVolatility(r))
+	}
+	return *s.volatilities[r]
 }
 
 // mayRepeatForUplink reports whether a VM may migrate again at once: its uplink is full, and its copy costs less than the wait.

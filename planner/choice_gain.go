@@ -89,6 +89,8 @@ type source struct {
 	peakEndsAt, confirmsAt time.Time
 	// measured caches findMeasuredHost.
 	measured *risk.Host
+	// volatilities caches findVolatility.
+	volatilities [risk.Resources]*float64
 	// loads is the same sum by the near forecasts, and outlook their first contention. They
 	// tell people what to expect and when, and decide nothing.
 	loads   resourceLoads
