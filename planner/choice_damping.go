@@ -17,16 +17,6 @@ const (
 	// the risk that the host has already: by 100 points for as much as its cores do in overloadSeconds.
 	leastMargin     = 0.05
 	overloadSeconds = 600
-	// Disk and network traffic varies more, so its margin is at least trafficMargin.
-	trafficMargin = 0.5
-	// Most surges of traffic end within minutes, and a copy takes the very resource that is short. So a gain counts only
-	// beyond what the host's cores do in trafficNoiseCopies times the copy, within leastTrafficNoise and mostTrafficNoise.
-	trafficNoiseCopies                  = 5
-	leastTrafficNoise, mostTrafficNoise = 40 * time.Second, 400 * time.Second
-	// Local disks need the most, and repeatedNoiseShare more for each migration of the VM within a day.
-	repeatedNoiseShare = 0.25
-	// That applies in full from fullVolatility on. A load that has been steady is taken to stay where it goes.
-	fullVolatility = 0.02
 	// The gain over a payback period counts only beyond paybackNoiseShare of what the host's cores do in that time.
 	paybackNoiseShare = 0.001
 	// repeatTime is how long after a migration only contention in the history moves a VM again.
@@ -34,10 +24,8 @@ const (
 	// reversalTime is the same for a return, which also costs reversalPrices times the price of a migration.
 	reversalTime   = 2 * time.Hour
 	reversalPrices = 20
-	// After two migrations within restlessTime, no measured demand moves a VM a third time. A full uplink does, up to
-	// maxUplinkMigrations in that time.
-	restlessTime        = time.Hour
-	maxUplinkMigrations = 4
+	// After two migrations within restlessTime, no measured demand moves a VM a third time.
+	restlessTime = time.Hour
 )
 
 // The names of the cost terms.
@@ -83,11 +71,9 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 		return
 	}
 	margin := riskMargin(dst.host.Limits, dst.total.Total)
-	if resource := c.saved.MainResource(); resource.IsTraffic() {
+	if c.saved.MainResource().IsTraffic() {
 		margin = max(margin, trafficMargin)
-		s.addTerm(&e.Cost, groupRisk, noiseTerm, s.findTrafficNoise(c, dst), func() string {
-			return fmt.Sprintf("a surge of %s traffic seldom lasts long enough for a small gain", resource)
-		})
+		s.addTrafficCosts(e, c, dst)
 	} else if s.host.IsPatient {
 		noise := min(float64(e.Gain), paybackNoiseShare*s.host.Payback.Seconds()*s.host.Limits[risk.CPU])
 		s.addTerm(&e.Cost, groupRisk, noiseTerm, noise, func() string {
@@ -108,38 +94,6 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	if s.isRepeat(c, dst.Host) && !s.mayRepeatForUplink(c) {
 		s.addTerm(&e.Cost, groupRisk, unconfirmedTerm, s.sumUnconfirmedGain(c), func() string { return s.describeRepeat(c) })
 	}
-}
-
-// findTrafficNoise returns the gain that a migration for disks or uplinks must exceed.
-func (s *source) findTrafficNoise(c *candidate, dst *destination) float64 {
-	vm, seconds := c.vms[0], mostTrafficNoise.Seconds()
-	if vm.diskBytes() > 0 {
-		seconds *= 1 + repeatedNoiseShare*float64(len(vm.History.recentMigrations(s.now)))
-	} else {
-		speed := float64(max(minBandwidth, s.h.Learned.Link(dst.Host, *s.p).Bandwidth))
-		seconds = min(seconds, max(leastTrafficNoise.Seconds(), trafficNoiseCopies*vm.memoryBytes()/speed))
-	}
-
-	seconds *= min(1, s.findVolatility(c.saved.MainResource())/fullVolatility)
-	return seconds * s.host.Limits[risk.CPU]
-}
-
-func (s *source) findVolatility(r risk.Resource) float64 {
-	if s.volatilities[r] == nil {
-		s.volatilities[r] = new(s.host.FindVolatility(r))
-	}
-	return *s.volatilities[r]
-}
-
-// mayRepeatForUplink reports whether a VM may migrate again at once: its uplink is full, and its copy costs less than the wait.
-func (s *source) mayRepeatForUplink(c *candidate) bool {
-	vm := c.vms[0]
-	return s.relievesUplink() && vm.diskBytes() == 0 && !vm.History.hasMovedWithin(s.now, restlessTime, maxUplinkMigrations)
-}
-
-// relievesUplink reports whether the host's risk is mainly that of an uplink that is nearly full now or soon.
-func (s *source) relievesUplink() bool {
-	return s.total.MainResource() == risk.Network && s.host.SoonLoad(risk.Network, &risk.Demand{}) > risk.Begins
 }
 
 func (s *source) describeRepeat(c *candidate) string {

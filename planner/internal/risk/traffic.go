@@ -1,6 +1,10 @@
 package risk
 
-import "math"
+import (
+	"math"
+
+	"headroom/planner/internal/lists"
+)
 
 // Disk and network traffic has many spikes that come only once. If they counted as much as those of the CPU, the history
 // of an idle host would keep it from relieving a full one. So the forecasts and the single steps of the history count for
@@ -33,4 +37,23 @@ func (h *Host) FindVolatility(r Resource) (volatility float64) {
 		volatility = max(volatility, sum/HistorySteps/b.Limit)
 	}
 	return volatility
+}
+
+// recentTrafficSteps of the history are half an hour.
+const recentTrafficSteps = 6
+
+// KeepRecent returns only the recent history of one resource.
+func (d *Demand) KeepRecent(r Resource) (recent Demand) {
+	recent[r] = d[r].Transformed(func(s Series) Series {
+		return Series{History: lists.Last(s.History, recentTrafficSteps), BurstVariance: s.BurstVariance}
+	})
+	return recent
+}
+
+// KeepPresent returns only the present demand for one resource, multiplied by a factor.
+func (d *Demand) KeepPresent(r Resource, factor float64) (present Demand) {
+	present[r] = d[r].Transformed(func(s Series) Series {
+		return Series{Ahead: []float32{float32(factor) * s.Ahead[Present]}}
+	})
+	return present
 }
