@@ -14,5 +14,5 @@
 // Last week's history is the estimate for the coming week: the scenario of a Monday noon is that of the next
 // Monday noon.
 //
-// The package is pure. Of this module it imports planner and predict.
+// The package is pure. It builds on planner and predict, and imports neither bpf, mesh nor agent.
 package room

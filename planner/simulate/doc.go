@@ -19,6 +19,6 @@
 //
 // The package is pure: traces are values and random numbers come from a seed, so the same
 // arguments give exactly the same result. A caller can use several cores with
-// Options.ForEach. The package may import planner, planner/room, predict and gonum, and nothing else of
-// this module.
+// Options.ForEach. The package builds on planner, planner/room and predict, and imports neither bpf,
+// mesh nor agent.
 package simulate
