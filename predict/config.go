@@ -36,7 +36,7 @@ type Config struct {
 	// multiple of Interval, at most 32 days. 0 is off.
 	Season time.Duration
 	// LSTM switches on the recurrent network. It costs about as much as all other members
-	// together. The benchmark in tests/bench/predict shows what it gains.
+	// together.
 	LSTM bool
 	// Level is the demand above which HotSpots reports "exceed", in the unit of the
 	// series. 0 is off.

@@ -17,7 +17,7 @@ import (
 // TestTraces forecasts traces with samples of 5 minutes one hour ahead. It expects what must be so
 // on every set: quantiles that are calibrated, and a smaller loss than naive's. It makes one set
 // itself. If HEADROOM_TRACES names a folder with the unpacked public traces (20110303, GCD_VMs,
-// fastStorage), it takes these too. The benchmark in tests/bench/predict measures more.
+// fastStorage), it takes these too.
 func TestTraces(t *testing.T) {
 	t.Run("made", func(t *testing.T) { checkForecasts(t, makeTraces(), 200) })
 	root := os.Getenv("HEADROOM_TRACES")
