@@ -14,7 +14,7 @@ import (
 
 const headlineText = "What the VMs lose with headroom, divided by what they lose with the baseline: below 1 is a win. " +
 	"Each ratio is a geometric mean over sites and timings, and a loss of less than a minute counts as one. " +
-	"If the losses differ by less than that minute for each site, or the timings disagree on the winner, the verdict is a tie."
+	"If the losses differ by less than that minute on average, or the timings disagree on the winner, the verdict is a tie."
 
 // duel is headroom against the baseline on one site in one timing.
 type duel struct {

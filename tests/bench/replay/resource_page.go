@@ -22,14 +22,16 @@ const resourceMethod = `- Each site has three hosts and 12 random VMs of 8 GiB. 
 - **Only the shape of the demand is recorded, and it is scaled by the week before the replay alone.** A few recorded VMs have nearly all
   the traffic, so each VM's 95th percentile of that week is scaled to the same level. VMs that were idle or had only spikes are left out.
   At its 99th percentile the site needed 80 % of all memory, or 70 % of the disks, uplinks or physical cores.
-  Each direction of a VM's traffic is cut at half of a host's capacity. Bursts are × 1.5 for traffic and × 2 for SMT.
+  Each direction of a VM's traffic is cut at half of a host's capacity. On sites with two disks or uplinks that cut is scaled
+  with the pool, so one VM may exceed a device. Bursts are × 1.5 for traffic and × 2 for SMT.
 - **The loss is modelled**, by ` + "`internal/hostmodel`" + `, which shares no code with the agent's model. Disks (500 MB/s, 20,000 IOPS,
   0.5 ms) and uplinks (10 Gbit/s) are closed queues. A guest with 1 % of its working set in swap loses 9 % of its time, and
   returns free pages to its host. Threads beyond the physical cores add only the site's sibling yield.
 - A copy competes for both uplinks, and for both devices if it includes the VM's disk of 16 GiB. That loss counts, and so do
   downtime and a tenth of the VM's work while its memory is copied.
 - Each site uses the first seed at which no host is full for the first 30 minutes, one is full for 15 minutes later, the VMs lose
-  0.5 % of their time, and some fixed placement avoids half of that loss, or 90 % for memory and SMT. No balancer's result enters that choice.
+  0.5 % of their time, and some fixed placement avoids half of that loss, or 90 % for memory and SMT. No balancer's result enters that choice,
+  but it leaves out the sites where staying put is best.
 - Agents start with a week of each VM's demand. The disk sites set ` + "`disks=\"move\"`" + `.
 - The baseline migrates on the same simulated hosts, from the same placement. It sees the true demand of its last interval, and the true
   capacity of each pool without the host's own use. It uses no history, and does not pace its copies.
@@ -152,7 +154,8 @@ func showResourcePage(records []record, doc string) (resourceFigures, error) {
 
 	h := newResourceHeadline(results, released)
 	if len(results) > 0 {
-		h.showOn(page, fmt.Sprintf("Losses are sums in VM-seconds. The baseline is %v for disks, %v for uplinks, and else %v.",
+		h.showOn(page, fmt.Sprintf("Losses are sums in VM-seconds. The baseline is %v for disks, %v for uplinks, and else %v. "+
+			"Release 0.8.0 was played in the first two timings.",
 			chosenRules[diskKind], chosenRules[networkKind], chosenRules[memoryKind]))
 		showResourceSites(page, results)
 		showCauses(page, results)

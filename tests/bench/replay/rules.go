@@ -21,7 +21,7 @@ const rulesPart = "traffic-baselines"
 // chosenRules of disk and network are the best of rulesPart. The others are workload.FixedBaseline.
 var chosenRules = map[kind]reactiveRule{
 	diskKind:    {Threshold: 110, Interval: 10},
-	networkKind: {Threshold: 100, Interval: 10, Levels: true},
+	networkKind: {Threshold: 100, Interval: 5, Levels: true},
 	memoryKind:  {Threshold: 90, Interval: 60},
 	smtKind:     {Threshold: 90, Interval: 60},
 }
@@ -35,7 +35,7 @@ type rankedRule struct {
 
 func listRules() (all []reactiveRule) {
 	for _, threshold := range []int{90, 100, 110, 120} {
-		for _, interval := range []int{10, 60, 300} {
+		for _, interval := range []int{5, 10, 60, 300} {
 			all = append(all, reactiveRule{threshold, interval, false}, reactiveRule{threshold, interval, true})
 		}
 	}
@@ -87,9 +87,9 @@ func showRules(page *report.Page, ranked []rankedRule) (err error) {
 		}
 	}
 
-	text := fmt.Sprintf("The best of %d, as geometric means over the tuning sites in two timings, in steps of five seconds. "+
+	text := fmt.Sprintf("The best of %d by loss alone, as geometric means over the tuning sites in two timings, in steps of five seconds. "+
 		"A host above the threshold gives its largest consumers to the emptiest host that stays below it. "+
-		"A levelling one also uses a host that stays ten points below itself.", len(listRules()))
+		"A levelling one also uses a host that stays ten points below itself. Some lose little more, with far fewer migrations.", len(listRules()))
 	page.ShowSection("Choice of the baselines", text, table.String())
 	return err
 }
