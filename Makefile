@@ -72,7 +72,7 @@ lab-down: build ## remove all labs, also after a crash
 check: ## check the changed packages and all hygiene rules (BASE=COMMIT)
 	@.ci/check
 
-quick: ## run the short unit, compatibility and hygiene tests
+quick: ## run the short tests of the planner, the forecasts, the mesh and other packages that build quickly
 	@.ci/test quick
 
 test: deps build ## run all tests but those on whole machines; needs root

@@ -111,6 +111,7 @@ func TestHostThatKnowsNoAwakeOneIsJoined(t *testing.T) {
 	})
 }
 
+//ci:untimed
 func TestPartitionHeals(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(10)
@@ -172,6 +173,7 @@ func TestPartsFindEachOther(t *testing.T) {
 	})
 }
 
+//ci:untimed
 func TestPacketLossDoesNotFailMembers(t *testing.T) {
 	require.Time(t)
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
@@ -326,6 +328,7 @@ func TestRestartRejoinsFromSnapshot(t *testing.T) {
 	})
 }
 
+//ci:untimed
 func TestRoundTripsNeedTime(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(6)

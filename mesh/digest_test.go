@@ -25,6 +25,7 @@ var digestGenerator = rapid.Custom(func(t *rapid.T) Digest {
 	return d
 })
 
+//ci:untimed
 func TestDigestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		id := HostID(rapid.StringMatching(`[a-z0-9][a-z0-9-]{0,39}`).Draw(t, "id"))
@@ -46,6 +47,8 @@ func TestDigestRoundTrip(t *testing.T) {
 }
 
 // Hosts of different versions exchange digests, so the layout must not change.
+//
+//ci:untimed
 func TestDigestBytes(t *testing.T) {
 	b, err := encodeDigest("ab", Digest{Seq: 0x01020304, ValidFor: 300 * time.Second, Free: [4]uint8{9, 5, 2, 1}, Pressure: 90, Incoming: 1, Flags: 128})
 	want := []byte{1, 2, 'a', 'b', 1, 2, 3, 4, 1, 44, 9, 5, 2, 1, 90, 1, 128}
@@ -55,6 +58,8 @@ func TestDigestBytes(t *testing.T) {
 }
 
 // How full a host is follows what older agents read.
+//
+//ci:untimed
 func TestDigestBytesWithUse(t *testing.T) {
 	b, err := encodeDigest("ab", Digest{Flags: FlagSpreads, Use: DigestUse{Usable: SizeOf(65536), Allocated: SizeOf(1024), CPUShare: 30, Needed: SizeOf(512)}})
 	want := []byte{1, 2, 'a', 'b', 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 128, 0, 80, 0, 0, 0, 30, 72, 0}
@@ -74,6 +79,7 @@ func TestDigestBytesWithUse(t *testing.T) {
 	}
 }
 
+//ci:untimed
 func TestDigestRefusals(t *testing.T) {
 	good, _ := encodeDigest("ab", Digest{ValidFor: time.Minute})
 	edit := func(i int, v byte) []byte { b := bytes.Clone(good); b[i] = v; return b }
@@ -95,6 +101,7 @@ func TestDigestRefusals(t *testing.T) {
 	}
 }
 
+//ci:untimed
 func TestDigestDiffersFrom(t *testing.T) {
 	base := Digest{Free: [4]uint8{40, 8, 1, 0}, Pressure: 50}
 	for _, c := range []struct {
@@ -144,6 +151,8 @@ func TestEventBudget(t *testing.T) {
 
 // In large clusters a digest lives longer than configured, because a host may send one
 // only seldom.
+//
+//ci:untimed
 func TestDigestLifetime(t *testing.T) {
 	for _, c := range []struct {
 		configured time.Duration

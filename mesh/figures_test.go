@@ -32,6 +32,8 @@ type Figures struct {
 
 // TestFigures measures a cluster of 10 hosts. HEADROOM_MESH_HOSTS=10,100,200 measures
 // others. It prints one line of JSON for each.
+//
+//ci:untimed
 func TestFigures(t *testing.T) {
 	sizes := []int{10}
 	if s := os.Getenv("HEADROOM_MESH_HOSTS"); s != "" {
@@ -167,6 +169,8 @@ func quantile(list []float64, q float64) float64 {
 // After a partition has healed, every host must learn of every other host and its newest
 // digest. Pairs of hosts synchronise every 30 s, so it takes a few rounds until all know
 // everything.
+//
+//ci:untimed
 func TestMembershipConvergesAfterPartition(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(12)
@@ -197,6 +201,8 @@ func TestMembershipConvergesAfterPartition(t *testing.T) {
 
 // A host that joins an address of mesh.join again after a partition must accept what the
 // other side sent in the meantime.
+//
+//ci:untimed
 func TestDigestsArriveWhenHostRejoins(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(2)

@@ -66,6 +66,8 @@ func TestMalformedGossip(t *testing.T) {
 
 // Hosts whose state changes all the time must stay within the digests' share of the
 // budget, and the queues must stay short.
+//
+//ci:untimed
 func TestDigestBudget(t *testing.T) { checkDigestBudget(t, 30, 90*time.Second) }
 
 func checkDigestBudget(t *testing.T, n int, lasting time.Duration) {
@@ -120,6 +122,8 @@ func checkDigestBudget(t *testing.T, n int, lasting time.Duration) {
 }
 
 // A digest is known as long as its host refreshes it, and expires afterwards.
+//
+//ci:untimed
 func TestDigestExpires(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(3)
@@ -148,6 +152,8 @@ func TestDigestExpires(t *testing.T) {
 // gossip loses one, and expire soon after the last. Gossip misses a host with about one
 // digest in 4000. Only two such losses in a row make a digest expire, which happens in
 // one of 50,000 runs.
+//
+//ci:untimed
 func TestDigestOutlivesItsInterval(t *testing.T) {
 	require.Time(t)
 	const n = 30
@@ -189,6 +195,8 @@ func TestDigestOutlivesItsInterval(t *testing.T) {
 
 // If gossip loses a digest completely, the next one must arrive before the previous one
 // expires.
+//
+//ci:untimed
 func TestLostDigestLeavesNoGap(t *testing.T) {
 	const n = 30
 	runVirtual(t, func(t *testing.T, network *testNetwork) {

@@ -130,6 +130,7 @@ func TestASecondProcessIsToldWhoHoldsTheDirectory(t *testing.T) {
 	}
 }
 
+//ci:sequential
 func TestAFullDiskStopsWritingAndRecovers(t *testing.T) {
 	c := &clock{now: epoch}
 	var logged bytes.Buffer

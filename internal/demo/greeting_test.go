@@ -70,6 +70,7 @@ func TestGreetingsCommandsWorkAtOnceAndAfterTheMigrations(t *testing.T) {
 	checkCommands(t, program, text+options.nameProgram(epilogue))
 }
 
+//ci:untimed
 func TestOneNewHostCanTakeAnotherAtAnyHour(t *testing.T) {
 	const drainLimit = 0.85
 	for hour := range 24 {

@@ -14,6 +14,7 @@ import (
 	"headroom/tests/verdicts"
 )
 
+//ci:untimed
 func TestMigrationsPreventBothOverloadsAtAnyHour(t *testing.T) {
 	require.Time(t)
 	for _, clock := range []time.Duration{2 * time.Hour, 14*time.Hour + 3*time.Minute, 19*time.Hour + 29*time.Minute} {

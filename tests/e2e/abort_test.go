@@ -69,6 +69,7 @@ func (s storageSite) runSynchronousAbort(name string, abort func(storageSite) er
 	})
 }
 
+//ci:measured
 func TestSlowFaults(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	site := prepareStorageSite(t)

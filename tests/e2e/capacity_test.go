@@ -17,6 +17,8 @@ import (
 
 // TestCapacity follows docs/guide/capacity.md and maintenance.md: it places a VM, asks about the loss of a host, empties one
 // and brings its VMs back, and reserves cores for which a VM must leave.
+//
+//ci:measured
 func TestCapacity(t *testing.T) {
 	c := requireLab(t)
 	home, other := c.Nodes[0], c.Nodes[1]
@@ -79,6 +81,8 @@ func awaitAnswer(t *testing.T, n *cluster.Node, command string, says ...string) 
 
 // TestUpgradePlaybook runs the playbook without its upgrade and reboot, which would hit this machine.
 // Each VM leaves and comes back. With a VM that cannot leave, the playbook stops before it drains.
+//
+//ci:measured
 func TestUpgradePlaybook(t *testing.T) {
 	require.Asked(t, require.Ansible)
 	c := requireLab(t)

@@ -20,6 +20,8 @@ const rejectionHolds = 10 * time.Second
 // that time and another one restarts; both must know the pause afterwards. Then the test
 // resumes, rejects one migration, approves another, and drains the host across a restart
 // of its agent.
+//
+//ci:measured
 func TestOperatorsCommands(t *testing.T) {
 	// The reserve makes the host overloaded only for the planner. The VMs do not wait, also if
 	// the machine is half as fast as it was when the lab measured it, so their demand does not

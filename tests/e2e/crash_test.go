@@ -19,6 +19,8 @@ var slowCopy = map[string]string{"migration.bandwidth_bytes_per_s": "8.4e6"}
 
 // TestAgentsEndWhileCopying ends and restarts agents during a copy. The VM must keep
 // working on exactly one host, and the agents must end the migration and the lease.
+//
+//ci:commands
 func TestAgentsEndWhileCopying(t *testing.T) {
 	for _, scene := range []struct {
 		name    string

@@ -54,6 +54,7 @@ func (s storageSite) expectNoDeath() {
 	}
 }
 
+//ci:measured
 func TestOnlyAVMThatDiesIsAProblem(t *testing.T) {
 	s := storageSite{t, newSmallHosts(t, 1.9, 2000, 2000)}
 	createLocalPools(t, s.c)

@@ -9,6 +9,8 @@ import (
 )
 
 // TestNoisyNeighbourIsIdentified lets one guest fill its host, and asks another host why the other guest is slow.
+//
+//ci:measured
 func TestNoisyNeighbourIsIdentified(t *testing.T) {
 	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.25"}, lab.VMOptions{Name: "noisy", Demand: "ramp:0.02,1,60s,1s"})

@@ -144,6 +144,8 @@ func migrateApp(t *testing.T, from *cluster.Node, request api.MigrateRequest) (a
 
 // TestDisksMoveWithTheirVM moves a VM with its disk there and back. No record is lost, and no VM
 // gets an image that was left behind.
+//
+//ci:disks
 func TestDisksMoveWithTheirVM(t *testing.T) {
 	c := requireLab(t)
 	h0, h2 := c.Nodes[0], c.Nodes[2]
@@ -245,6 +247,8 @@ func waitLeft(t *testing.T, n *cluster.Node, image string) {
 
 // TestFailedCopyOfDisk aborts a migration while it copies the disk. The VM goes on with its own
 // image, and nothing is left at the destination.
+//
+//ci:disks
 func TestFailedCopyOfDisk(t *testing.T) {
 	c := requireLab(t)
 	h0, h2 := c.Nodes[0], c.Nodes[2]

@@ -10,6 +10,8 @@ import (
 // TestFaults causes one fault in each phase of a migration. It also checks that the
 // protocol allows every step that the agents took. "make bench-faults" runs many more
 // faults.
+//
+//ci:measured
 func TestFaults(t *testing.T) {
 	r := newRunner(t, faults.AgentSettings())
 	ms := time.Millisecond
@@ -44,6 +46,8 @@ func TestFaults(t *testing.T) {
 // not know that the VM can run at the destination. With headroom's guard the VM must run
 // only once, even if the agents cannot reach each other. Without headroom it can run
 // twice, which the test only logs.
+//
+//ci:measured
 func TestFinishReplyLost(t *testing.T) {
 	r := newRunner(t, faults.FinishSettings())
 	for _, trial := range []faults.Trial{

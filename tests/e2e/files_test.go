@@ -50,6 +50,8 @@ func runInPool(t *testing.T, n *cluster.Node, script string) string {
 }
 
 // A VM made from a cloud image leaves live. It returns shut off, to its original paths.
+//
+//ci:disks
 func TestCloudVMLeavesLiveAndReturnsOffline(t *testing.T) {
 	c := requireLab(t)
 	require.Program(t, "swtpm")

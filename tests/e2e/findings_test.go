@@ -58,6 +58,8 @@ func (s storageSite) writeIgnitionFiles() {
 }
 
 // TestGuideToFindings follows docs/guide/findings.md, and runs each command that the program advises.
+//
+//ci:measured
 func TestGuideToFindings(t *testing.T) {
 	s := newStorageSite(t)
 	if err := s.c.IssueCredentials(t.Context()); err != nil {
@@ -105,6 +107,8 @@ func TestGuideToFindings(t *testing.T) {
 }
 
 // An acceptance of raw arguments covers the whole list, so a harmless addition ends it.
+//
+//ci:measured
 func TestChangedArgumentsEndTheirAcceptance(t *testing.T) {
 	const addArguments = `s#</domain>#<commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'><arg value='-S'/></commandline>&#`
 	const addSMBIOS = `s#</qemu:commandline>#<qemu:arg value='-smbios'/><qemu:arg value='type=1,serial=a'/>&#`
@@ -129,6 +133,8 @@ func TestChangedArgumentsEndTheirAcceptance(t *testing.T) {
 
 // TestFindingsBesideRelease080 migrates a VM between a current agent and one of the release whose acceptances name no
 // element. Then that host is upgraded with its acceptances.
+//
+//ci:measured
 func TestFindingsBesideRelease080(t *testing.T) {
 	require.Asked(t, require.Upgrade)
 	s := prepareStorageSite(t)

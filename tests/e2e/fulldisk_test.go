@@ -13,6 +13,8 @@ import (
 var spaceAdvice = regexp.MustCompile(`free space on the file system (\S+) until (\d+) MiB are available`)
 
 // The agent is killed on an ext4 that root has filled, including its reserve.
+//
+//ci:disks
 func TestFullDiskAfterACrash(t *testing.T) {
 	s := prepareStorageSite(t)
 	node := s.c.Nodes[0]

@@ -10,6 +10,7 @@ import (
 	"headroom/tests/lab"
 )
 
+//ci:measured
 func TestHungVMsHideNoCountersOfOthers(t *testing.T) {
 	s := prepareStorageSite(t)
 	createVMs(t, s.c, 0, lab.VMOptions{Name: "healthy", Demand: "constant:0.1"})

@@ -13,6 +13,8 @@ import (
 // TestHook checks which incoming VMs the installed hook allows. A VM that headroom moves
 // needs the permission of the destination's agent. A VM that an operator moves with virsh
 // does not. The hook must also let VMs survive a restart of libvirtd.
+//
+//ci:commands
 func TestHook(t *testing.T) {
 	c := requireCluster(t, "advise", nil)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})

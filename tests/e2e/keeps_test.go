@@ -15,6 +15,8 @@ import (
 
 // TestVMLosesNothing moves a VM with a private network, checkpoints, and a console whose viewer is
 // asleep. `make bench-harm` has many more such cases.
+//
+//ci:commands
 func TestVMLosesNothing(t *testing.T) {
 	require.Available(t, require.Lab, lab.StorageAvailable())
 	const password = "q7/Zk2+x"

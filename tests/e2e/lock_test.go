@@ -14,6 +14,8 @@ import (
 
 // TestLockGuard moves a VM with a disk on GlusterFS and the guard lock. Before and after
 // the migration, no host may open the disk for a second writer.
+//
+//ci:commands
 func TestLockGuard(t *testing.T) {
 	require.Available(t, require.Lab, lab.StorageAvailable())
 	c := requireLab(t)

@@ -19,6 +19,8 @@ const maintainAll = `maintain --no-reboot --force --timeout 2m --check true \
 
 // TestMixedReleasesApplyAPlanAndMaintainHosts has the VMs on an agent of the last release and on a current one.
 // One of both computes the plan and supplies the client. The empty host runs the other program.
+//
+//ci:measured
 func TestMixedReleasesApplyAPlanAndMaintainHosts(t *testing.T) {
 	require.Asked(t, require.History)
 	release := buildRelease(t, checkout.LastRelease)

@@ -23,6 +23,8 @@ const statusBudget = 50 * time.Millisecond
 
 // TestOperatorsMigration moves a VM as an operator does, and measures how long the status takes
 // during the migration. Then it kills an agent and starts it again.
+//
+//ci:commands
 func TestOperatorsMigration(t *testing.T) {
 	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
@@ -125,6 +127,8 @@ func killAndReturn(t *testing.T, victim, witness interface {
 }
 
 // TestWhatFitsNowhereStays requests a migration for which no host has room.
+//
+//ci:measured
 func TestWhatFitsNowhereStays(t *testing.T) {
 	// Two hosts with another VM exceed this limit by far. The usual one they exceed only
 	// where a guest takes more CPU than its demand.
@@ -168,6 +172,8 @@ func TestWhatFitsNowhereStays(t *testing.T) {
 
 // TestStrangersAreRefused starts an agent with a wrong gossip key, and one with a
 // certificate of another cluster.
+//
+//ci:commands
 func TestStrangersAreRefused(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	n := c.Nodes[2]
@@ -233,6 +239,8 @@ func TestStrangersAreRefused(t *testing.T) {
 }
 
 // TestLibvirtdComesAndGoes kills libvirtd and starts it again while the agent runs.
+//
+//ci:commands
 func TestLibvirtdComesAndGoes(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	n := c.Nodes[0]
@@ -256,6 +264,7 @@ func TestLibvirtdComesAndGoes(t *testing.T) {
 	}
 }
 
+//ci:commands
 func TestWrongConfiguration(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	path := filepath.Join(t.TempDir(), "headroom.toml")
@@ -271,6 +280,8 @@ func TestWrongConfiguration(t *testing.T) {
 
 // TestMissingCapability starts agents without CAP_BPF. They must use procfs and say why. If
 // the configuration does not allow procfs, they must fail and name the capability.
+//
+//ci:commands
 func TestMissingCapability(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	n := c.Nodes[0]
@@ -298,6 +309,7 @@ func TestMissingCapability(t *testing.T) {
 	}
 }
 
+//ci:commands
 func TestSecondAgentIsRefused(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	out, err := c.Nodes[0].Headroom(t.Context(), "agent", "--config", filepath.Join(c.Nodes[0].Dir(), "headroom.toml"))
@@ -310,6 +322,8 @@ func TestSecondAgentIsRefused(t *testing.T) {
 }
 
 // TestEveryCommandAnswers runs every command that talks to the agent.
+//
+//ci:commands
 func TestEveryCommandAnswers(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})

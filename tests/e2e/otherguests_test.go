@@ -10,6 +10,8 @@ import (
 )
 
 // A host has a VM that is shut off, and the socket of a container.
+//
+//ci:commands
 func TestDrainNamesGuestsThatItDoesNotMove(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	h0, h1 := c.Nodes[0], c.Nodes[1]

@@ -27,6 +27,8 @@ func ageProcesses(t *testing.T, c *cluster.Cluster) {
 
 // Each host has 4,000 MiB, and nearly empty VMs. The operator has allocated 121 % on h0, so a busy VM may raise h1
 // from 103 to 128 %. The planner has its default settings.
+//
+//ci:measured
 func TestOvercommittedHostIsRelieved(t *testing.T) {
 	c := newSmallHosts(t, 0.5, 4000, 4000)
 	createVMs(t, c, 1,
@@ -53,6 +55,8 @@ func TestOvercommittedHostIsRelieved(t *testing.T) {
 }
 
 // h1 has allocated 1,900 of its 3,000 MiB, so its guest can never run out. h0 has allocated 3,030, and lacks only CPU.
+//
+//ci:measured
 func TestReliefKillsNoGuestOfAHostThatFitted(t *testing.T) {
 	filled := strings.NewReplacer("<os>", "<memoryBacking><allocation mode='immediate'/></memoryBacking><os>")
 	pinned := strings.NewReplacer("<os>", "<metadata><h:vm xmlns:h='urn:headroom:1'><h:policy pin='here'/></h:vm></metadata><os>")

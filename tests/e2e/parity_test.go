@@ -11,6 +11,8 @@ import (
 )
 
 // TestParityWithVirsh plays a few cases of `make bench-drain ARGS='-only parity'`.
+//
+//ci:hosts
 func TestParityWithVirsh(t *testing.T) {
 	wanted := []string{"cpu-host-model-2-cores", "firmware-ignition-argument", "channel-guest-agent-path", "control-missing-bridge"}
 

@@ -36,6 +36,8 @@ func writeDefinition(t *testing.T, c *cluster.Cluster, name, more string) string
 }
 
 // TestPlaceAsksTheHosts places VMs whose disk only one host has, whose CPU model none has, and that are defined already.
+//
+//ci:commands
 func TestPlaceAsksTheHosts(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	asked := c.Nodes[0]
@@ -70,6 +72,8 @@ func TestPlaceAsksTheHosts(t *testing.T) {
 }
 
 // TestForcedDrain empties a host although each has a VM of one anti-affinity group, and brings that VM back.
+//
+//ci:commands
 func TestForcedDrain(t *testing.T) {
 	c := requireLab(t)
 	home := c.Nodes[0]
@@ -90,6 +94,8 @@ func TestForcedDrain(t *testing.T) {
 
 // TestExamplesOfTheGuide runs the lines for virt-install and the tasks for Ansible from docs/guide/capacity.md, with a
 // smaller VM. Each runs again when its VM is shut off, and must not define it a second time.
+//
+//ci:measured
 func TestExamplesOfTheGuide(t *testing.T) {
 	require.Asked(t, require.Ansible)
 	require.Program(t, "virt-install")

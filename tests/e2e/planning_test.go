@@ -17,6 +17,8 @@ import (
 
 // TestMovesBeforeContention is the main purpose of the program: the demand of a VM rises
 // towards the capacity of the host, and a VM moves to another host.
+//
+//ci:measured
 func TestMovesBeforeContention(t *testing.T) {
 	c := requireCluster(t, "auto", nil)
 	createVMs(t, c, 1, lab.VMOptions{Name: "mail", Demand: "constant:0.05"})
@@ -59,6 +61,8 @@ func TestMovesBeforeContention(t *testing.T) {
 // TestMovesBeforeNightlyJob gives the agent two weeks of history in which batch needs nearly the
 // whole host for an hour each day, soon after the time of this test. Nothing that can be
 // measured now tells of it. A VM must leave before the job starts.
+//
+//ci:measured
 func TestMovesBeforeNightlyJob(t *testing.T) {
 	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.20"}, lab.VMOptions{Name: "batch", Demand: "constant:0.03"})

@@ -9,6 +9,7 @@ import (
 	"headroom/tests/lab"
 )
 
+//ci:disks
 func TestFillingPoolIsWarnedOfAndFreedByThePlan(t *testing.T) {
 	s := storageSite{t, requireLab(t)}
 	for host, size := range []string{"64M", "512M", "512M"} {

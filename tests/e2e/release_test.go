@@ -16,6 +16,8 @@ import (
 // TestReleasesWorkTogether runs each release on one host. Its planner sends a VM to a newer
 // agent, whose planner sends it back, and then the host is upgraded with its data. From 0.3.0 on,
 // each host also gets its VM back after a drain.
+//
+//ci:measured
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
 	releases, err := checkout.ListReleases()
@@ -29,6 +31,8 @@ func TestReleasesWorkTogether(t *testing.T) {
 }
 
 // TestClusterWithPreviousVersion is the case of TestReleasesWorkTogether that every rolling upgrade relies on.
+//
+//ci:hosts
 func TestClusterWithPreviousVersion(t *testing.T) {
 	require.Asked(t, require.Upgrade)
 	playBesideRelease(t, checkout.LastRelease)

@@ -68,6 +68,7 @@ func checkRollingMaintenance(s storageSite, program string) {
 	s.runCase("a lost VM stops the run", func(s storageSite) { newRollingSite(s, program).loseVM() })
 }
 
+//ci:commands
 func TestRollingMaintenanceAccountsForVMs(t *testing.T) {
 	s := newStorageSite(t)
 	checkRollingMaintenance(s, s.c.Nodes[0].Program)
@@ -84,6 +85,7 @@ func TestRollingMaintenanceAccountsForVMs(t *testing.T) {
 	})
 }
 
+//ci:measured
 func TestRollingMaintenanceWorksWithEarlierReleases(t *testing.T) {
 	require.Asked(t, require.History)
 	release, c := buildRelease(t, checkout.LastRelease), requireLab(t)

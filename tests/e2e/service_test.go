@@ -9,6 +9,8 @@ import (
 )
 
 // TestHostsAsTheyAre migrates between hosts whose QEMU runs as different users, with the packaged unit's privileges.
+//
+//ci:hosts
 func TestHostsAsTheyAre(t *testing.T) {
 	s := newStorageSite(t)
 	s.runCase("privileges of the agent", checkPrivileges)

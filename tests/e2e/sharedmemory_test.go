@@ -13,6 +13,8 @@ import (
 )
 
 // The source has 1,850 MiB and two VMs of 1,024 MiB. Copying the nearly empty one first would get the other killed.
+//
+//ci:disks
 func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
 	c := newSmallHosts(t, 1.5, 1850)
 	for name, backing := range map[string]string{"shared": "<source type='memfd'/><access mode='shared'/>", "full": "<allocation mode='immediate'/>"} {

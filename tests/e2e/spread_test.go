@@ -32,6 +32,8 @@ func fillTwoHosts(t *testing.T, c *cluster.Cluster) map[string]string {
 
 // TestEmptyHostJoinsAndFills starts the agent of the empty host last. It gets one VM from each other host,
 // and then nothing moves any more.
+//
+//ci:measured
 func TestEmptyHostJoinsAndFills(t *testing.T) {
 	c := requireLab(t)
 	if err := c.Configure("auto", fillTwoHosts(t, c)); err != nil {

@@ -15,6 +15,7 @@ const (
 	awaitACPI  = `await "virsh qemu-monitor-command app --hmp 'i /h 0x604' | grep '= 0x000'"` + "\n"
 )
 
+//ci:disks
 func TestGuestsAreNotHarmed(t *testing.T) {
 	s := prepareStorageSite(t)
 	require.Available(t, require.Lab, lab.StorageAvailable())

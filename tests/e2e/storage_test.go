@@ -13,6 +13,7 @@ import (
 
 const startPlainVM = "image app.qcow2 1; define app; start app\n"
 
+//ci:disks
 func TestDiskIsWhatQEMUHasOpen(t *testing.T) {
 	const (
 		images  = "image app-v1.qcow2 1; image app-v2.qcow2 2\n"
@@ -38,6 +39,7 @@ func TestDiskIsWhatQEMUHasOpen(t *testing.T) {
 	})
 }
 
+//ci:disks
 func TestPruneNeedsPresentEvidence(t *testing.T) {
 	const migrate = "image app.qcow2 1; define app; move app h1; await 'headroom images | grep left'"
 	site := newStorageSite(t)
@@ -87,6 +89,7 @@ func checkExportedBaseIsKept(s storageSite) {
 	s.mustRun(2, "headroom images prune")
 }
 
+//ci:disks
 func TestOrdinaryVMsMigrate(t *testing.T) {
 	site := newStorageSite(t)
 	site.runCase("managed save", func(s storageSite) {
@@ -172,6 +175,8 @@ func checkUnknownTokenBlocksDrain(s storageSite) {
 }
 
 // Two linked clones, one of them with an external snapshot, go through three rounds of maintenance.
+//
+//ci:disks
 func TestMaintenanceLeavesNoFiles(t *testing.T) {
 	s := newStorageSite(t)
 	credentials := filepath.Join(t.TempDir(), "operator.pem")

@@ -20,6 +20,8 @@ import (
 
 // TestDiskShortageMovesAVM lets two VMs read 40 MB/s on a host with a configured limit of
 // 25 MB/s. One VM must move because of the disk, although the CPUs are idle.
+//
+//ci:measured
 func TestDiskShortageMovesAVM(t *testing.T) {
 	settings := map[string]string{"planner.disk_bytes_per_s": "25e6", "forecast.warmup": "20",
 		"libvirt.shared_paths": `["/dev", "/var/cache/headroom-lab", "/var/log/libvirt/console"]`}

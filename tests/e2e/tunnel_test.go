@@ -10,6 +10,8 @@ import (
 
 // TestMigrateWithoutLibvirtPorts moves a VM between hosts that let only headroom's own ports
 // pass: neither libvirtd nor QEMU can be reached from another host.
+//
+//ci:commands
 func TestMigrateWithoutLibvirtPorts(t *testing.T) {
 	t.Run("one connection", func(t *testing.T) { migrateWithoutLibvirtPorts(t, "0") })
 	t.Run("parallel connections", func(t *testing.T) { migrateWithoutLibvirtPorts(t, "4") })

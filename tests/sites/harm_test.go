@@ -42,6 +42,8 @@ func (s *Site) addThreeHosts(count int, gib float64) []*Host {
 }
 
 // TestHarmIsFoundWhenAGuardIsBlind hides from an agent what one of its guards needs.
+//
+//ci:raced
 func TestHarmIsFoundWhenAGuardIsBlind(t *testing.T) {
 	require.Time(t)
 	for name, play := range map[string]func(s *Site, isBlind bool){
@@ -104,6 +106,8 @@ func TestFindHarm(t *testing.T) {
 }
 
 // Only the VM that an operator has sent to hv2 could balance that host with hv3.
+//
+//ci:raced
 func TestVMRestsAfterVirshMigrate(t *testing.T) {
 	require.Time(t)
 	Run(t, "auto", func(s *Site) {
@@ -194,6 +198,8 @@ func TestDryRunComesTrueWithOvercommit(t *testing.T) {
 }
 
 // hv1 needs 18 of its 16 cores and hv2 11, and each VM of hv1 is too large for hv2.
+//
+//ci:raced
 func TestSwapIsCompleted(t *testing.T) {
 	require.Time(t)
 	busy := func(name string, cores float64) VMSpec { return VMSpec{Name: name, VCPUs: 9, GiB: 4, Cores: cores} }

@@ -15,6 +15,8 @@ import (
 var seed = flag.Uint64("seed", 0, "play only this seed")
 
 // TestSeeds plays random sites. `make bench-sites` plays many more.
+//
+//ci:raced
 func TestSeeds(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
 	switch {
