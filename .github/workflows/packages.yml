@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 30
     container: golang:1.26-bookworm # the packages need the C library of this release, or a later one
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -26,7 +26,7 @@ jobs:
           fi
       - run: apt-get update && apt-get install -y gcc-aarch64-linux-gnu
       - run: make dist && make dist ARCH=arm64
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: dist/publish/
@@ -39,7 +39,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - run: >-
