@@ -57,7 +57,8 @@ play: bin/play ## run three simulated hosts until Ctrl-C (HOSTS=12 for more); ne
 bin/play: $(shell find agent bpf cmd internal mesh planner predict tests -name '*.go') $(wildcard cmd/headroom/ui/pages/*)
 	@$(MAKE) build
 
-demo: deps ## run three real hypervisors and show what headroom does; needs root, takes 5 minutes
+demo: ## install QEMU and libvirt, run three real hypervisors, and show what headroom does; needs root, takes 5 minutes
+	@.ci/deps demo
 	@$(BUILD_PROGRAM)
 	@$(GO) run ./tests/demo -bin $(BIN)
 
