@@ -22,7 +22,7 @@
 // which probes and requests are answered. Everything else reaches the loop by channels.
 //
 // A host plans nothing while data are missing, and its status says which. If the agent
-// dies, VMs and running migrations continue.
+// dies, VMs keep running. A copy through its tunnel fails, and that VM stays on its source.
 //
 // Only the program and tests may import this package.
 package agent

@@ -18,6 +18,6 @@
 // Server.Serve owns the listener and its connections. Shutdown ends them all, event
 // streams too, and waits.
 //
-// The package must not import other parts of the agent, nor planner, mesh and bpf: its
+// Of the agent the package imports only names, and it imports neither planner, mesh nor bpf: its
 // types are what an operator reads, and must not change with the others.
 package api

@@ -21,8 +21,8 @@
 //	  +----------------------------------------------+
 //
 // Calls that may take long run beside it, on a bounded number of goroutines, and come
-// back as events. Run waits for them when it stops, but not for the copy of a VM: libvirt
-// finishes that without the agent, and the next agent finds it in the journal.
+// back as events. Run waits for them when it stops, but not for the copy of a VM. A copy through
+// the agents' tunnel then fails, and libvirt finishes a direct one. The next agent finds either in the journal.
 //
 // Where to look: manager.go has the API and the loop, step.go the steps, hypervisor.go
 // what is done in libvirt, copy.go the monitoring of a copy, recover.go the restart,
