@@ -223,3 +223,15 @@ func TestCephTrafficDoesNotHideLocalLoad(t *testing.T) {
 		t.Errorf("20 MB/s on the local disk count as %.0f MB/s, and as %.0f MB/s beside 380 MB/s on Ceph", alone/1e6, beside/1e6)
 	}
 }
+
+func TestFastDiskCostsTimeOnlyWithADeepQueue(t *testing.T) {
+	for neighbourIOPS, wantsLoss := range map[float64]bool{70_000: true, 7_000: false} {
+		r := newDiskRig()
+		r.run(5*time.Minute, Rates{"victim": 1000, "neighbour": 1000}, 300*time.Microsecond)
+		r.run(time.Minute, Rates{"victim": 1000, "neighbour": neighbourIOPS}, 1200*time.Microsecond)
+
+		if loss := r.uses["victim"].Loss; loss >= NoticeableLoss != wantsLoss {
+			t.Errorf("beside %.0f IOPS, the loss is %.2f", neighbourIOPS, loss)
+		}
+	}
+}

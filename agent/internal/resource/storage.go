@@ -20,6 +20,9 @@ const (
 	// second is that of a hard disk, and holds for a storage that was never seen calm.
 	minUsualLatency = 0.001
 	maxUsualLatency = 0.01
+	// minQueuedLatency replaces minUsualLatency for the time that VMs lose in a deep queue. A fast device can be
+	// saturated at about a millisecond.
+	minQueuedLatency = minUsualLatency / 2
 	// learnTime is how long congestion, or its absence, must last to change a limit.
 	learnTime = time.Minute
 	// loadAverageTime lets the load before a congestion be forgotten within learnTime.
@@ -64,6 +67,8 @@ type storageReading struct {
 	usualQueue float64
 }
 
+func (r *storageReading) hasDeepQueue() bool { return r.total.queue > deepQueue*float64(r.devices) }
+
 // guestIO is a VM's I/O on one storage.
 type guestIO struct {
 	// ioRate leaves out what the host's cache has served. Its queue leaves out disks at their own limit.
@@ -85,17 +90,26 @@ func (s *storage) usualLatency(r *storageReading) float64 {
 
 // findDelay returns the share of its time that a VM waits because the storage is slower than usual.
 func (s *storage) findDelay(r *storageReading, guest guestIO) float64 {
+	return findDelayBeyond(s.usualLatency(r), r, guest)
+}
+
+func findDelayBeyond(usualLatency float64, r *storageReading, guest guestIO) float64 {
 	latency := r.total.latency()
 	if latency == 0 {
 		return 0
 	}
-	excess := max(0, 1-toleratedFactor*s.usualLatency(r)/latency)
+	excess := max(0, 1-toleratedFactor*usualLatency/latency)
 	return excess * min(1, guest.queue+guest.untimed*latency)
 }
 
 // findLoss returns the part of findDelay that is caused by others on a local storage.
 func (s *storage) findLoss(r *storageReading, guest guestIO) float64 {
-	delay := s.findDelay(r, guest)
+	usual := s.usualLatency(r)
+	if r.hasDeepQueue() && s.UsualLatency > 0 {
+		usual = min(usual, max(minQueuedLatency, s.UsualLatency))
+	}
+
+	delay := findDelayBeyond(usual, r, guest)
 	d := r.total.busierDimension()
 	return delay * (1 - shareOf(guest.loadIn(d)*s.amplificationIn(d), r.total.loadIn(d)))
 }
@@ -107,7 +121,7 @@ func (s *storage) isCongested(r *storageReading) bool {
 	switch {
 	case s.isShared:
 		return slowdown > congestedFactor
-	case r.total.queue > deepQueue*float64(r.devices):
+	case r.hasDeepQueue():
 		return slowdown > toleratedFactor
 	}
 	return slowdown > congestedFactor && r.total.queue > congestedQueue
