@@ -68,6 +68,7 @@ func (a *Agent) takeInventories(ctx context.Context) error {
 		a.endAlarmsOfRunningVMs(&inv)
 		if inv.err == nil {
 			a.sharedStorage.Observe(ctx, inv.domains, inv.disks)
+			a.sharedStorage.ObserveBalloons(inv.domains, inv.memory)
 		}
 		inv.uplinks = search.findUplinks(&inv)
 		discardPending(a.inventories)

@@ -31,6 +31,8 @@ type Watcher struct {
 
 	mu       sync.Mutex
 	storages map[string]*storage // guarded by mu
+	// swappedBytes has what each guest has read from its own swap; guarded by mu.
+	swappedBytes map[string]uint64
 }
 
 // NewWatcher returns a Watcher without storages. ceph may be nil.
@@ -63,6 +65,29 @@ func (w *Watcher) Observe(ctx context.Context, domains []platform.Domain, counte
 			isDetached := len(counters[key.vm]) > 0 && !d.listedAt.Equal(now)
 			return !isListed || !state.Live() || isDetached
 		})
+	}
+}
+
+// ObserveBalloons takes the guests' memory statistics. The I/O of a guest that swaps behind an inflated balloon is not
+// steady use: it stops in all such guests at once when their host has memory again.
+func (w *Watcher) ObserveBalloons(domains []platform.Domain, memory map[string]platform.MemoryStats) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	swappedBytes, isSqueezed := map[string]uint64{}, map[string]bool{}
+	for i := range domains {
+		dom := &domains[i]
+		swappedBytes[dom.ID] = memory[dom.ID].SwapInBytes
+		isSqueezed[dom.ID] = dom.MemoryMiB < dom.MaxMemoryMiB && swappedBytes[dom.ID] > w.swappedBytes[dom.ID]
+	}
+	w.swappedBytes = swappedBytes
+
+	for _, s := range w.storages {
+		for key, d := range s.disks {
+			if isSqueezed[key.vm] {
+				d.steadySince = time.Now()
+			}
+		}
 	}
 }
 

@@ -27,6 +27,9 @@ type rig struct {
 	state       platform.State
 	requests    map[string]uint64
 	hasCounters bool
+	// With swaps, each request is for the guest's swap. A guest has all its memory at a size of 1024.
+	swaps   bool
+	sizeMiB float64
 	// The counters are read anew only after readInterval.
 	readInterval time.Duration
 	readAt       time.Time
@@ -54,12 +57,15 @@ func (r *rig) play(length time.Duration, result probeResult, writers ...string) 
 	r.result.Store(int64(result))
 	for range length / interval {
 		var domains []platform.Domain
-		counters := map[string][]platform.DiskStats{}
+		counters, memory := map[string][]platform.DiskStats{}, map[string]platform.MemoryStats{}
 		for _, vm := range []string{"a", "b", "c", "idle"} {
 			if slices.Contains(writers, vm) {
 				r.requests[vm]++
 			}
-			domains = append(domains, platform.Domain{ID: vm, State: r.state})
+			domains = append(domains, platform.Domain{ID: vm, State: r.state, MemoryMiB: r.sizeMiB, MaxMemoryMiB: 1024})
+			if r.swaps {
+				memory[vm] = platform.MemoryStats{SwapInBytes: r.requests[vm], HasSwapCounter: true}
+			}
 			if r.hasCounters {
 				counters[vm] = []platform.DiskStats{{Target: "vda", SharedStorage: "nas", Protocol: platform.ProtocolCeph,
 					At: time.Now(), Requests: r.requests[vm], Writes: r.requests[vm]}}
@@ -69,6 +75,7 @@ func (r *rig) play(length time.Duration, result probeResult, writers ...string) 
 			r.lastRead, r.readAt = counters, time.Now()
 		}
 		r.Observe(r.t.Context(), domains, r.lastRead)
+		r.ObserveBalloons(domains, memory)
 		time.Sleep(interval)
 		synctest.Wait()
 		last = r.ListStates()["nas"]
@@ -157,6 +164,19 @@ func TestSilenceIsJudgedByItsEvidence(t *testing.T) {
 			}
 			if state, got := r.play(2*time.Minute, c.result, c.after...); isEarly || got != c.want || state.IsInferred != c.want {
 				r.t.Errorf("%s: an outage before: %v, afterwards: %v, %+v", name, isEarly, got, state)
+			}
+		})
+	}
+}
+
+// Windows also counts reads of mapped files as swapping, so a guest with all its memory stays a witness.
+func TestEndOfBallooningIsNoOutage(t *testing.T) {
+	for sizeMiB, want := range map[float64]bool{512: false, 1024: true} {
+		runRig(t, func(r *rig) {
+			r.swaps, r.sizeMiB = true, sizeMiB
+			r.play(10*time.Minute, unprobed, "a", "b", "c")
+			if state, got := r.play(2*time.Minute, unprobed); got != want {
+				r.t.Errorf("guests of %.0f MiB have stopped swapping: %+v", sizeMiB, state)
 			}
 		})
 	}
