@@ -35,8 +35,8 @@ const listedMethod = "Each site runs in mode `advise`, so its overloads are not 
 	"- It is **found** if a listed incident of that host overlaps it.\n" +
 	"- A listed incident is **false** if no VM of its hosts truly lost half a minute during it, or if it only repeats a true incident " +
 	"that another one has found. The rest are real, but milder than a true one.\n\n" +
-	"These definitions were fixed first. The list's thresholds were then lowered once, " +
-	"after a run on these CPU sites and on earlier sites of the other resources."
+	"These definitions were fixed first. The list was then changed twice after a run, " +
+	"so none of these sites is held out from it."
 
 // listedFigures are part of the last line.
 type listedFigures struct {

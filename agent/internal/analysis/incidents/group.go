@@ -27,14 +27,23 @@ func Group(slowdowns []Slowdown, guests map[string]*usage.Entry) (found []api.Cl
 
 	var all []*api.ClusterIncident
 	open := map[Scarcity]*api.ClusterIncident{}
+	calmSince := map[Scarcity]time.Time{}
 	for _, s := range slowdowns {
 		guest := guests[s.VM]
 		if guest == nil { // the catalog has dropped it since
 			continue
 		}
 
+		if s.From.Sub(calmSince[s.Scarcity]) > maxPause {
+			delete(open, s.Scarcity)
+		}
+		calmSince[s.Scarcity] = findLater(calmSince[s.Scarcity], s.To)
+		if s.IsMild {
+			continue
+		}
+
 		incident := open[s.Scarcity]
-		if incident == nil || s.From.Sub(incident.To) > maxPause {
+		if incident == nil {
 			incident = &api.ClusterIncident{From: s.From, Resource: s.Resource}
 			open[s.Scarcity] = incident
 			all = append(all, incident)

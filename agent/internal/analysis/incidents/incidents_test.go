@@ -57,6 +57,7 @@ func TestOneOverloadIsOneIncident(t *testing.T) {
 		"swapping fills a disk": {[]means{{api.MetricLostMemory: {0.5}, api.MetricLostDisk: {0.3}}}, "[memory 0-1 1[]]"},
 		"too shallow":           {[]means{{api.MetricLostCPU: {0.04, 0.04, 0.04, 0.04}}}, ""},
 		"a mild middle":         {[]means{{api.MetricLostNetwork: {0.2, 0.03, 0.06, 0.03, 0.03, 0.2}}}, "[network 0-6 1[]]"},
+		"a long mild middle":    {[]means{{api.MetricLostDisk: {0.2, 0.03, 0, 0.03, 0.03, 0.2, 0.03}}}, "[disk 0-6 1[]]"},
 		"too short":             {[]means{{api.MetricLostCPU: {0.12}}}, ""},
 		"its own CPU quota":     {[]means{{api.MetricCPU: {8, 8}, api.MetricCPUWait: {6, 6}}}, ""},
 		"its own I/O limit":     {[]means{{api.MetricLostDisk: {0.6, 0.6}, usage.MetricAtIOLimit: {1, 1}}}, ""},

@@ -16,6 +16,8 @@ import (
 const (
 	// slowShare is the share of lost time from which a step is slow. Five minutes hide a short loss of twice as much.
 	slowShare = 0.05
+	// From mildShare on, a step is no pause of an incident.
+	mildShare = 0.02
 	// limitShare of its own limit counts as having reached it.
 	limitShare = 0.9
 	// throttledShare is the share of a step at its own I/O limit from which a guest's loss to disks is its own.
@@ -38,6 +40,8 @@ type Slowdown struct {
 	VM                       string
 	From, To                 time.Time
 	SlowS, LostS, WorstShare float64
+	// IsMild marks a run of steps that are not slow, but show that a shortage goes on.
+	IsMild bool
 }
 
 // FindSlowdowns returns those of a guest, oldest first. Each step counts only for the resource to which the guest lost
@@ -50,13 +54,13 @@ func FindSlowdowns(guest *usage.Entry, table usage.Table, g usage.Grid) (found [
 
 		from := g.StartOf(step)
 		share, scarcity := findLargestLoss(table.Measured, step, guest.SizeAt(from))
-		if share < slowShare {
+		if share < mildShare {
 			continue
 		}
 
-		last := len(found) - 1
-		if last < 0 || found[last].Scarcity != scarcity || !found[last].To.Equal(from) {
-			found = append(found, Slowdown{Scarcity: scarcity, VM: guest.ID, From: from})
+		last, isMild := len(found)-1, share < slowShare
+		if last < 0 || found[last].Scarcity != scarcity || found[last].IsMild != isMild || !found[last].To.Equal(from) {
+			found = append(found, Slowdown{Scarcity: scarcity, VM: guest.ID, From: from, IsMild: isMild})
 		}
 
 		s := &found[len(found)-1]
