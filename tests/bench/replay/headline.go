@@ -14,7 +14,11 @@ import (
 
 const headlineText = "What the VMs lose with headroom, divided by what they lose with the baseline: below 1 is a win. " +
 	"Each ratio is a geometric mean over sites and timings, and a loss of less than a minute counts as one. " +
-	"If the losses differ by less than that minute on average, or the timings disagree on the winner, the verdict is a tie."
+	"The verdict is a tie if the losses differ by less than that minute on average, or if the timings or the sums disagree on the winner. " +
+	"With one timing, so is a difference of less than a third, divided by the square root of the number of sites."
+
+// timingScatter is by how much another timing can change the loss of one site.
+const timingScatter = 1.0 / 3
 
 // duel is headroom against the baseline on one site in one timing.
 type duel struct {
@@ -80,11 +84,14 @@ func (all duels) sumDuels() (sum duel) {
 
 func (all duels) nameVerdict() string {
 	sum, timings := all.sumDuels(), all.listTimingRatios()
+	count := float64(len(all))
+
 	switch {
-	case math.Abs(sum.ours-sum.theirs) < negligibleLoss*float64(len(all)):
-	case slices.Max(timings) < 1:
+	case math.Abs(sum.ours-sum.theirs) < negligibleLoss*count:
+	case len(timings) == 1 && math.Abs(timings[0]-1) < timingScatter/math.Sqrt(count):
+	case slices.Max(timings) < 1 && sum.ours < sum.theirs:
 		return "win"
-	case slices.Min(timings) > 1:
+	case slices.Min(timings) > 1 && sum.ours > sum.theirs:
 		return "loss"
 	}
 	return "tie"

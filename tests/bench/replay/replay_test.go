@@ -182,3 +182,18 @@ func TestHeadlineCallsSmallAndUncertainDifferencesATie(t *testing.T) {
 		}
 	}
 }
+
+func TestOneTimingWinsOnlyBeyondItsScatter(t *testing.T) {
+	for name, c := range map[string]struct {
+		all  duels
+		want string
+	}{
+		"a small lead":      {duels{{ours: 9000, theirs: 10000}}, "tie"},
+		"a large lead":      {duels{{ours: 5000, theirs: 10000}}, "win"},
+		"the sums disagree": {duels{{ours: 100, theirs: 1000}, {ours: 12000, theirs: 10000}}, "tie"},
+	} {
+		if got := c.all.nameVerdict(); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
