@@ -12,7 +12,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers bench-footprint bench-runway
+        promises reference lab-up lab-down bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-resources bench-storage bench-mesh bench-foresight bench-slots bench-replay bench-lifecycle bench-sites bench-size bench-assess bench-ui bench-machines bench-xen bench-managers bench-footprint bench-runway
 
 all: build
 
@@ -115,7 +115,7 @@ tidy: ## update go.mod and go.sum
 	$(GO) mod tidy
 
 generate: ## compile the eBPF programs; needs clang 14
-	$(GO) generate ./bpf/... ./tests/bench/...
+	$(GO) generate ./bpf/...
 
 openapi: ## generate agent/api/openapi.yaml from the routes and types
 	$(GO) test ./agent/api -run TestOpenAPIIsCurrent -update
@@ -124,7 +124,7 @@ examples: ## run the examples of the manual on simulated hosts, and rewrite thei
 	TZ=UTC $(GO) test -count 1 ./cmd/headroom -run TestExamplesOfTheManual -update
 
 verify-generate: generate ## check that the committed eBPF objects match their sources
-	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }
+	@git diff --exit-code -- bpf || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }
 
 promises: ## at a release: record the current interfaces and data formats in tests/compat (RELEASE=NAME)
 	@test -n "$(RELEASE)" || { echo "name the release: make promises RELEASE=1.2.3"; exit 1; }
@@ -132,16 +132,12 @@ promises: ## at a release: record the current interfaces and data formats in tes
 	$(GO) test -count 1 $$(git grep -l '^func TestReleased' '*compat_test.go' | xargs dirname | sed 's|^|./|') -run TestReleased -release $(RELEASE)
 
 reference: ## calculate the reference values of package predict with R; git diff shows changes
-	@.ci/deps bench-predict
+	@.ci/deps reference
 	@mkdir -p bin
 	@for f in arima/testdata/arima arima/testdata/fits arima/testdata/auto testdata/members; do \
 	  Rscript tests/reference/$${f##*/}.R > bin/reference.json && mv bin/reference.json predict/$$f.json || exit 1; done
 
 ## Benchmarks, see docs/benchmarks
-
-bench-sampler: deps ## measure what sampling costs, compared with other ways
-	$(GO) build -o bin/bench-sampler ./tests/bench/sampler
-	bin/bench-sampler -doc tests/bench/results/sampler.md
 
 # One fault takes about ten seconds, and half a minute if the reply to Finish is lost.
 bench-faults: deps build ## cause faults during migrations in the lab, and measure migrations (FAULTS=n BARE=n MOVES=n FINISH=n)
@@ -185,9 +181,6 @@ bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; wr
 bench-slots: ## where VMs start, slots and the loss of a host on recorded traces (TRACES=DIR); writes tests/bench/results/capacity.md (ARGS='-only place' for a part)
 	@$(GO) run ./tests/bench/slots -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/capacity.md)
 
-bench-power: ## the host-hours that the strategy pack saves on recorded traces (TRACES=DIR); writes tests/bench/results/power.md (ARGS='-only GCD_VMs -price 50' for a part)
-	@$(GO) run ./tests/bench/power -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/power.md)
-
 bench-sites: ## play an operator on random sites in virtual time; writes tests/bench/results/sites.md (ARGS='-first 23 -sites 1' for one)
 	@GOGC=400 $(GO) run ./tests/bench/sites -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/sites.md)
 
@@ -196,7 +189,7 @@ bench-size: ## relieve dense hosts, and measure capacity and plan with up to 32 
 	@GOGC=400 $(GO) run ./tests/bench/size -doc tests/bench/results/size.md $(ARGS)
 
 # Each run adds to the results of the earlier ones. Remove the file to begin anew.
-bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only sampler' for a part)
+bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only steal' for a part)
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/machines -doc tests/bench/results/machines.md $(ARGS)
 
@@ -223,8 +216,3 @@ bench-runway: ## score the runway on recorded growth (GROWTH=DIR); writes tests/
 
 bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes tests/bench/results/ui.md (ARGS='-only cluster' for a part)
 	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc tests/bench/results/ui.md)
-
-DATA ?= $(HEADROOM_TRACES)
-bench-predict: ## compare the forecasts with those of R on recorded traces (DATA=DIR, ARGS=-full); writes tests/bench/results/forecasts.md
-	@.ci/deps bench-predict
-	@$(GO) run ./tests/bench/predict -doc tests/bench/results/forecasts.md $(if $(DATA),-data $(DATA)) $(ARGS)

@@ -36,7 +36,6 @@ var measuredCode = map[string][]string{
 	"considerate.md":      slices.Concat(balancingCode, []string{"internal/longterm", "agent/internal/analysis/habits"}),
 	"drain.md":            migratingCode,
 	"footprint.md":        {"agent/vms", "agent/history", "agent/hypervisor", "agent/internal/counters", "agent/internal/driver/libvirt", "bpf"},
-	"forecasts.md":        {"predict"},
 	"foresight.md":        planningCode,
 	"harm.md":             migratingCode,
 	"incus.md":            {"agent/internal/driver/managed", "agent/internal/driver/incus"},
@@ -49,15 +48,13 @@ var measuredCode = map[string][]string{
 	"migrations.md":       migratingCode,
 	"parity.md":           migratingCode,
 	"planner.md":          planningCode,
-	"power.md":            planningCode,
 	"reboot-ceph16.md":    rebootCode,
 	"reboot-ceph20.md":    rebootCode,
 	"replay-incidents.md": {"agent/internal/analysis/incidents", "agent/internal/resource", "agent/vms"},
-	"replay-learned.md":   balancingCode,
+	"replay-resources.md": balancingCode,
 	"replay.md":           balancingCode,
 	"resources.md":        slices.Concat(balancingCode, []string{"agent/internal/counters"}),
 	"runway.md":           {"agent/internal/capacity/runway", "internal/growth"},
-	"sampler.md":          {"bpf"},
 	"sites.md":            slices.Concat(planningCode, []string{"agent"}),
 	"size.md":             slices.Concat(balancingCode, []string{"agent/internal/capacity"}),
 	"storage.md":          slices.Concat(rebootCode, []string{"agent/hypervisor"}),
@@ -113,11 +110,11 @@ func listChangedCode(t *testing.T, page string) []string {
 	return slices.Compact(changed)
 }
 
-func TestReadmeOfAReleaseQuotesCurrentResults(t *testing.T) {
+func TestReadmeAndSummaryOfAReleaseQuoteCurrentResults(t *testing.T) {
 	require.Asked(t, require.History)
 
 	quoted := map[string]bool{}
-	for _, source := range figureSource.FindAllStringSubmatch(readFile(t, "README.md"), -1) {
+	for _, source := range figureSource.FindAllStringSubmatch(readFile(t, "README.md")+readFile(t, benchmarkSummary), -1) {
 		quoted[filepath.Base(source[2])] = true
 	}
 

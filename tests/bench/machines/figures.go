@@ -9,12 +9,6 @@ import (
 
 // figures is the last line. What was not measured is null.
 type figures struct {
-	Tier12     *string  `json:"debian12_tier"`
-	Hot12      *float64 `json:"debian12_hot_us_per_vm"`
-	Ratio12    *float64 `json:"debian12_kept_open_ratio"`
-	Tier13     *string  `json:"debian13_tier"`
-	Hot13      *float64 `json:"debian13_hot_us_per_vm"`
-	Ratio13    *float64 `json:"debian13_kept_open_ratio"`
 	StealError *float64 `json:"steal_error_percent"`
 	Install    *float64 `json:"install_to_status_s"`
 	Migrations *float64 `json:"kvm_migrations"`
@@ -75,7 +69,6 @@ func groupByVariant(all []result) map[string][]result {
 // summarizeResults takes the worse of two releases where there is one figure for both.
 func summarizeResults(all []result) figures {
 	of := func(part string, r machines.Release) []result { return selectResults(all, part, r) }
-	sampler12, sampler13 := of("sampler", machines.Bookworm), of("sampler", machines.Trixie)
 	worse := func(part, figure string) *float64 {
 		a, b := medianFigure(of(part, machines.Bookworm), figure), medianFigure(of(part, machines.Trixie), figure)
 		if a == nil || b != nil && *b > *a {
@@ -85,8 +78,6 @@ func summarizeResults(all []result) figures {
 	}
 	migrations := slices.Concat(of("migrations", machines.Bookworm), of("migrations", machines.Trixie))
 	return figures{
-		Tier12: lastTier(sampler12), Hot12: medianFigure(sampler12, "us_per_vm"), Ratio12: medianFigure(sampler12, "ratio"),
-		Tier13: lastTier(sampler13), Hot13: medianFigure(sampler13, "us_per_vm"), Ratio13: medianFigure(sampler13, "ratio"),
 		StealError: worse("steal", "error_percent"), Install: worse("install", "s"),
 		Migrations: sumFigures(migrations, "moved"), Alarms: sumFigures(migrations, "alarms"),
 		DoubleRuns: sumFigures(migrations, "double"), LostVMs: sumFigures(migrations, "lost"),
@@ -102,13 +93,6 @@ func selectResults(all []result, part string, release machines.Release) []result
 		}
 	}
 	return out
-}
-
-func lastTier(of []result) *string {
-	if len(of) == 0 {
-		return nil
-	}
-	return &of[len(of)-1].Variant
 }
 
 func valuesOf(of []result, figure string) []float64 {

@@ -14,7 +14,6 @@ func TestSummaryOfSeveralRuns(t *testing.T) {
 	}
 	all = append(all,
 		result{Part: "install", Release: machines.Trixie, Figures: map[string]float64{"s": 5}},
-		result{Part: "sampler", Release: machines.Trixie, Variant: "syscall", Figures: map[string]float64{"us_per_vm": 2, "ratio": 0.01}},
 		result{Part: "migrations", Release: machines.Bookworm, Figures: map[string]float64{"moved": 1, "alarms": 0, "double": 0, "lost": 0}},
 		result{Part: "migrations", Release: machines.Bookworm, Figures: map[string]float64{"moved": 0, "alarms": 2, "double": 0, "lost": 0}},
 		result{Part: "migrations", Release: machines.BookwormXen, Variant: byHeadroom, Figures: map[string]float64{"moved": 1, "downtime_ms": 3}},
@@ -24,9 +23,7 @@ func TestSummaryOfSeveralRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = `{"debian12_tier":null,"debian12_hot_us_per_vm":null,"debian12_kept_open_ratio":null,` +
-		`"debian13_tier":"syscall","debian13_hot_us_per_vm":2,"debian13_kept_open_ratio":0.01,` +
-		`"steal_error_percent":null,"install_to_status_s":8,"kvm_migrations":1,"kvm_alarms":2,"kvm_double_runs":0,"kvm_lost_vms":0,` +
+	const want = `{"steal_error_percent":null,"install_to_status_s":8,"kvm_migrations":1,"kvm_alarms":2,"kvm_double_runs":0,"kvm_lost_vms":0,` +
 		`"migrations":1,"faults":1,"double_runs":0,"lost_vms":1,"leaked_leases":2,"alarms":null,` +
 		`"wait_error_percent":null,"sampler_us_per_vm":null,"blackout_ratio":1.5,"encrypted_blackout_ratio":null}`
 	if string(got) != want {

@@ -2,7 +2,6 @@
 // They have KVM, or Xen with -release bookworm-xen. Its parts are:
 //
 //   - install (KVM): how long it takes from apt until `headroom status` answers
-//   - sampler (KVM): what it costs to read the counters of 100 VMs, compared with /proc
 //   - steal: the steal time that a guest counts, and the wait that headroom counts
 //   - migrations: a guest migrates back and forth between two hosts; on Xen also with virsh alone
 //   - faults (Xen): the same, with injected faults
@@ -40,7 +39,7 @@ type result struct {
 	Part    string           `json:"part"`
 	Commit  string           `json:"commit"`
 	Release machines.Release `json:"release"`
-	// Variant is the tier of the sampler, the tool that migrated, or the fault.
+	// Variant is the tool that migrated, or the fault.
 	Variant string             `json:"variant,omitempty"`
 	Figures map[string]float64 `json:"figures"`
 }
@@ -64,7 +63,7 @@ func main() {
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "machines", Title: "Whole machines", Summary: pageSummary, KeepsResults: true,
-		Parts: []string{"install", "sampler", "steal", "migrations", "faults", "memory"},
+		Parts: []string{"install", "steal", "migrations", "faults", "memory"},
 		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
 			o.Run = run
 			if o.hasXen() {
@@ -106,14 +105,14 @@ func measure(ctx context.Context, o options) (figures, error) {
 }
 
 func measureParts(ctx context.Context, o options) (errs error) {
-	isForeign := o.hasXen() && o.IsChosen("install", "sampler", "memory") || !o.hasXen() && o.IsChosen("faults")
+	isForeign := o.hasXen() && o.IsChosen("install", "memory") || !o.hasXen() && o.IsChosen("faults")
 	if isForeign && !o.IsWhole() {
-		return errors.New("install, sampler and memory need KVM, and faults need Xen; change -only or -release")
+		return errors.New("install and memory need KVM, and faults need Xen; change -only or -release")
 	}
 	if o.hasXen() {
 		return measurePair(ctx, o)
 	}
-	if o.IsChosen("install", "sampler", "steal") {
+	if o.IsChosen("install", "steal") {
 		errs = measureHosts(ctx, o)
 	}
 	if o.IsChosen("migrations") {

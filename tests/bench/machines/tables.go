@@ -24,9 +24,6 @@ type column struct {
 var sections = []section{
 	{"install", "Install", "Time from `apt-get install ./headroom.deb` until `headroom status` has answered.",
 		[]column{{"time, s", "s", "%.0f", medianFigure}}},
-	{"sampler", "Sampling", "CPU time to read the counters of one of 100 idle VMs with 8 threads, " +
-		"with the best sampling tier that the kernel supports. The ratio compares it with reading `/proc` files that are kept open.",
-		[]column{{"µs per VM", "us_per_vm", "%.2f", medianFigure}, {"headroom / `/proc`", "ratio", "%.3f", medianFigure}}},
 	{"steal", "Steal time",
 		"A guest with one virtual CPU competes for a minute: on KVM with a process, on Xen with another guest. The guest measures its steal time. " +
 			"headroom measures its run-queue wait, or polls Xen for the state of each virtual CPU 50 times a second.",
