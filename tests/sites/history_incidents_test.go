@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/history"
 	"headroom/internal/hostmodel"
 	"headroom/internal/incidenttext"
 )
@@ -55,18 +54,11 @@ func addUploader(h *Host, name string, hours int) {
 		}
 		return 5e6
 	}
-	h.AddVM(VMSpec{Name: name, VCPUs: 2, GiB: 2, Workload: &hostmodel.Workload{Need: func(at time.Time) need { return need{Threads: 0.5, Send: sendAt(at)} }}})
 
-	var cores, sent []history.Point
-	for at := time.Now().Add(-14 * 24 * time.Hour); at.Before(time.Now()); at = at.Add(5 * time.Minute) {
-		cores = append(cores, history.Point{At: at, Mean: 0.5, P95: 0.5, N: 300})
-		sent = append(sent, history.Point{At: at, Mean: sendAt(at), P95: sendAt(at), N: 300})
-	}
-	for signal, points := range map[history.Signal][]history.Point{history.CPUDemand: cores, history.NetTx: sent} {
-		if err := h.Store.Import(history.Key{VM: name, Signal: signal}, points); err != nil {
-			h.site.T.Fatal(err)
-		}
-	}
+	spec := newSendingVM(name, sendAt)
+	spec.GiB = 2
+	h.AddVM(spec)
+	importSentDays(h, name, 14, sendAt)
 }
 
 func TestPlanAndChartShowTheDailyPeakOfAnUplink(t *testing.T) {

@@ -22,9 +22,10 @@ func fluctuate(mean float64, seed uint64) trafficRate {
 	}
 }
 
-func importSentWeek(h *Host, vm string, rate trafficRate) {
+// importSentDays gives a VM of newSendingVM a history.
+func importSentDays(h *Host, vm string, days int, rate trafficRate) {
 	signals := map[history.Signal][]history.Point{}
-	for at := time.Now().AddDate(0, 0, -8); at.Before(time.Now()); at = at.Add(5 * time.Minute) {
+	for at := time.Now().Add(-time.Duration(days) * 24 * time.Hour); at.Before(time.Now()); at = at.Add(5 * time.Minute) {
 		for signal, value := range map[history.Signal]float64{history.CPUDemand: 0.5, history.NetTx: rate(at)} {
 			signals[signal] = append(signals[signal], history.Point{At: at, Mean: value, P95: value, N: 300})
 		}
@@ -45,7 +46,8 @@ func (s *resourceSite) addTrafficHosts(count int) {
 	}
 }
 
-func (s *resourceSite) startAllAgents() {
+// startAgentsInTurn keeps the timers of different hosts from falling on one instant.
+func (s *resourceSite) startAgentsInTurn() {
 	for _, h := range s.Hosts {
 		h.StartAgent()
 		time.Sleep(2013 * time.Millisecond)
@@ -64,7 +66,7 @@ func TestFluctuatingTrafficIsNotChased(t *testing.T) {
 	for name, addVM := range map[string]func(h *Host, vm string, seed uint64){
 		"full uplinks after a calm week": func(h *Host, vm string, seed uint64) {
 			h.AddVM(newSendingVM(vm, fluctuate(350e6, seed)))
-			importSentWeek(h, vm, func(time.Time) float64 { return 100e6 })
+			importSentDays(h, vm, 8, func(time.Time) float64 { return 100e6 })
 		},
 		"full uplinks": func(h *Host, vm string, seed uint64) { h.AddVM(newSendingVM(vm, fluctuate(350e6, seed))) },
 		"busy uplinks": func(h *Host, vm string, seed uint64) { h.AddVM(newSendingVM(vm, fluctuate(300e6, seed))) },
@@ -81,7 +83,7 @@ func TestFluctuatingTrafficIsNotChased(t *testing.T) {
 				for i := range 9 {
 					addVM(s.Hosts[i%3], fmt.Sprint("vm", i), uint64(10+i))
 				}
-				s.startAllAgents()
+				s.startAgentsInTurn()
 
 				time.Sleep(20 * time.Minute) // the first steps of the history
 				early := len(s.ListMigrations())
@@ -103,7 +105,7 @@ func TestOneSpikeInTheHistoryCausesNoMigration(t *testing.T) {
 			spec := newSendingVM(vm, func(time.Time) float64 { return usual })
 			spec.GiB = 4
 			s.Hosts[0].AddVM(spec)
-			importSentWeek(s.Hosts[0], vm, func(at time.Time) float64 {
+			importSentDays(s.Hosts[0], vm, 8, func(at time.Time) float64 {
 				if vm == "spiky" && at.Equal(spikeAt) {
 					return 1200e6
 				}
@@ -111,7 +113,7 @@ func TestOneSpikeInTheHistoryCausesNoMigration(t *testing.T) {
 			})
 		}
 		s.Hosts[1].AddVM(newSendingVM("web", func(time.Time) float64 { return 10e6 }))
-		s.startAllAgents()
+		s.startAgentsInTurn()
 
 		time.Sleep(20 * time.Minute)
 		if migrations := s.ListMigrations(); len(migrations) > 0 {
