@@ -63,13 +63,18 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	return s.startMigration(ctx, vm, planner.RankOffers(vm, host, offers, s.opts.Policy()), offers)
 }
 
-// findGuest is findListedGuest, but also finds a VM that has started or arrived since the last inventory. It then
-// updates host.
+// errGone means that a VM of the last inventory has since left the host, or was deleted.
+var errGone = errors.New("the hypervisor does not list it now")
+
+// findGuest is findListedGuest, but also finds a VM that has started, arrived or replaced one of its name since the last
+// inventory. It then updates host.
 func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, error) {
 	vm, err := s.findListedGuest(ctx, host, name)
-	if !errors.Is(err, api.ErrNotFound) || s.opts.RequestInventory == nil {
+	mayBeOutdated := errors.Is(err, api.ErrNotFound) || errors.Is(err, errGone)
+	if !mayBeOutdated || s.opts.RequestInventory == nil {
 		return vm, err
 	}
+
 	s.awaitInventory(ctx, 2*time.Second)
 	*host = s.opts.View().Host.WithAssumedDemand()
 	return s.findListedGuest(ctx, host, name)
@@ -114,8 +119,8 @@ func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name s
 	case len(guests) > 1:
 		err = fmt.Errorf("%w: %d guests match %q, such as %s and %s", api.ErrInvalid, len(guests), name, guests[0].Name, guests[1].Name)
 	case isListed:
-		vm.AddBlocker(blocker.New(blocker.Unreadable, "the hypervisor does not list it now"))
-		err = fmt.Errorf("VM %s: %w: the hypervisor does not list it now", vm.Name, api.ErrConflict)
+		vm.AddBlocker(blocker.New(blocker.Unreadable, errGone.Error()))
+		err = fmt.Errorf("VM %s: %w: %w", vm.Name, api.ErrConflict, errGone)
 	default:
 		err = s.errNoVM(name)
 	}

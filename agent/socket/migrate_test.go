@@ -3,6 +3,8 @@ package socket
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"headroom/agent/platform"
 	"headroom/agent/records"
@@ -34,5 +36,39 @@ func TestRemovedObstacleCountsBeforeNextInventory(t *testing.T) {
 	}
 	if len(vm.Disks) != 0 || vm.NowCPU != listed.NowCPU {
 		t.Errorf("disks %v and demand %v, want the current disks and the measured demand", vm.Disks, vm.NowCPU)
+	}
+}
+
+// singleVMDriver finds only the VM with its ID.
+type singleVMDriver struct {
+	Driver
+	id string
+}
+
+func (d singleVMDriver) Lookup(_ context.Context, id string) (platform.Domain, bool, error) {
+	return platform.Domain{ID: id, State: platform.Running}, id == d.id, nil
+}
+
+func TestGuestIsFoundDespiteAnOutdatedInventory(t *testing.T) {
+	for name, outdated := range map[string][]planner.VM{
+		"just started":  nil,
+		"created again": {{ID: "deleted", Name: "web1"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			view := View{Host: planner.Host{VMs: outdated}}
+			s := &Source{opts: Options{
+				Driver:     singleVMDriver{id: "new"},
+				Migrations: &records.Migrations{},
+				View:       func() View { return view },
+				RequestInventory: func() {
+					view = View{Host: planner.Host{VMs: []planner.VM{{ID: "new", Name: "web1"}}}, ListedAt: time.Now()}
+				},
+			}}
+
+			vm, err := s.findGuest(t.Context(), &planner.Host{VMs: outdated}, "web1")
+			if err != nil || vm.ID != "new" {
+				t.Errorf("%s: found %q: %v", name, vm.ID, err)
+			}
+		})
 	}
 }
