@@ -77,8 +77,14 @@ func (w *Watcher) ObserveBalloons(domains []platform.Domain, memory map[string]p
 	swappedBytes, isSqueezed := map[string]uint64{}, map[string]bool{}
 	for i := range domains {
 		dom := &domains[i]
-		swappedBytes[dom.ID] = memory[dom.ID].SwapInBytes
-		isSqueezed[dom.ID] = dom.MemoryMiB < dom.MaxMemoryMiB && swappedBytes[dom.ID] > w.swappedBytes[dom.ID]
+		before, wasRead := w.swappedBytes[dom.ID]
+		stats := memory[dom.ID]
+		if !stats.HasSwapCounter {
+			continue
+		}
+
+		swappedBytes[dom.ID] = stats.SwapInBytes
+		isSqueezed[dom.ID] = dom.MemoryMiB < dom.MaxMemoryMiB && wasRead && stats.SwapInBytes > before
 	}
 	w.swappedBytes = swappedBytes
 

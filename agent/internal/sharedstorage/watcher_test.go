@@ -30,6 +30,8 @@ type rig struct {
 	// With swaps, each request is for the guest's swap. A guest has all its memory at a size of 1024.
 	swaps   bool
 	sizeMiB float64
+	// pastSwapBytes is the swap counter of guests that no longer swap. With 0, their memory is not read.
+	pastSwapBytes uint64
 	// The counters are read anew only after readInterval.
 	readInterval time.Duration
 	readAt       time.Time
@@ -65,6 +67,8 @@ func (r *rig) play(length time.Duration, result probeResult, writers ...string) 
 			domains = append(domains, platform.Domain{ID: vm, State: r.state, MemoryMiB: r.sizeMiB, MaxMemoryMiB: 1024})
 			if r.swaps {
 				memory[vm] = platform.MemoryStats{SwapInBytes: r.requests[vm], HasSwapCounter: true}
+			} else if r.pastSwapBytes > 0 {
+				memory[vm] = platform.MemoryStats{SwapInBytes: r.pastSwapBytes, HasSwapCounter: true}
 			}
 			if r.hasCounters {
 				counters[vm] = []platform.DiskStats{{Target: "vda", SharedStorage: "nas", Protocol: platform.ProtocolCeph,
@@ -180,6 +184,19 @@ func TestEndOfBallooningIsNoOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestGapInTheSwapCounterHidesNoOutage(t *testing.T) {
+	runRig(t, func(r *rig) {
+		r.sizeMiB = 512
+		r.play(10*time.Minute, unprobed, "a", "b", "c")
+
+		r.pastSwapBytes = 1 << 20
+		r.play(time.Minute, unprobed, "a", "b", "c")
+		if state, hadOutage := r.play(2*time.Minute, unprobed); !hadOutage {
+			r.t.Errorf("the guests have stalled: %+v", state)
+		}
+	})
 }
 
 func TestShortStallIsNoOutage(t *testing.T) {
