@@ -80,8 +80,10 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 		if _, err := os.Stat(checkout.Path("tests/compat/testdata/" + release.Version)); err != nil {
 			t.Errorf("%v: run make promises RELEASE=%s at its commit", err, release.Version)
 		}
-		if !strings.Contains(changelog, "\n## "+release.Version+"\n") {
-			t.Errorf("CHANGELOG.md has no entry for %s", release.Version)
+
+		heading := regexp.MustCompile(`(?m)^## ` + regexp.QuoteMeta(release.Version) + ` - \d{4}-\d\d-\d\d$`)
+		if !heading.MatchString(changelog) {
+			t.Errorf("CHANGELOG.md has no heading \"## %s - YYYY-MM-DD\"", release.Version)
 		}
 	}
 }
