@@ -50,8 +50,8 @@ clean: ## remove everything that was built
 
 ## Try it
 
-play: bin/play ## run three simulated hosts until Ctrl-C (HOSTS=12 for more); needs no root and no libvirt
-	@bin/play $(if $(HOSTS),-hosts $(HOSTS))
+play: bin/play ## show three simulated hosts in the web UI until Ctrl-C (HOSTS=12 runs more, without it); needs no root and no libvirt
+	@$(if $(HOSTS),bin/play -hosts $(HOSTS),$(BIN) ui --demo)
 
 # After "make build" this target needs neither Go nor write access.
 bin/play: $(shell find agent bpf cmd internal mesh planner predict tests -name '*.go') $(wildcard cmd/headroom/ui/pages/*)

@@ -16,6 +16,7 @@ import (
 	"headroom/cmd/headroom/ui"
 	"headroom/internal/agentless"
 	"headroom/internal/demo"
+	"headroom/internal/shell"
 	"headroom/internal/simcluster"
 )
 
@@ -67,5 +68,6 @@ func (c *uiCmd) serveDemo(cmd *cobra.Command) error {
 		}
 		return c.servePages(ctx, client, ui.New, "")
 	}
-	return demo.Run(cmd.Context(), demo.Options{Hosts: demo.MinHosts, Program: "headroom", Out: c.out, ServeUI: serve})
+	program := shell.Quote(os.Args[0]) // it may not be in PATH
+	return demo.Run(cmd.Context(), demo.Options{Hosts: demo.MinHosts, Program: program, Out: c.out, ServeUI: serve})
 }
