@@ -21,7 +21,7 @@ var (
 	// bareFigure is a number that looks like a measurement: it is bold or a link, fills a cell, or has decimals or a unit.
 	bareFigure = regexp.MustCompile(`\*\*[0-9]|\| ?[0-9,]+ ?\||\[[0-9,]+\]|[0-9]\.[0-9]|[0-9] ?(%|([nµm]?s|times|MiB|GB)\b)`)
 
-	kernelVersion = regexp.MustCompile(`Linux [0-9.]+`)
+	versionNumber = regexp.MustCompile(`(Linux|[Rr]elease) [0-9.]+`)
 )
 
 // TestFiguresAreThoseOfTheResults compares each cited figure with the very cell or sentence that it links to.
@@ -113,7 +113,7 @@ func TestMeasurementsAreCited(t *testing.T) {
 			t.Errorf("%s cites no figure", page)
 		}
 		for line := range strings.Lines(figureSource.ReplaceAllString(text, "")) {
-			uncited := kernelVersion.ReplaceAllString(citedFigure.ReplaceAllString(line, ""), "")
+			uncited := versionNumber.ReplaceAllString(citedFigure.ReplaceAllString(line, ""), "")
 			if bare := bareFigure.FindString(uncited); bare != "" {
 				t.Errorf("%s: %q does not link to its result, as tests/bench/README.md describes: %s", page, bare, line)
 			}
