@@ -45,6 +45,23 @@ func TestVMMetadata(t *testing.T) {
 	})
 }
 
+func TestVMPriority(t *testing.T) {
+	const file = "priority.xml"
+	promised.Keep(t, file, func() []byte {
+		text, err := hypervisor.Metadata{Priority: "low"}.Encode()
+		must(t, err)
+		return []byte(text + "\n")
+	})
+
+	promised.ForEach(t, file, func(t *testing.T, _ string, content []byte) {
+		got, err := hypervisor.DecodeMetadata(string(content))
+		must(t, err)
+		if got.Priority != "low" {
+			promised.ReportBroken(t, "the priority in the metadata of a VM")
+		}
+	})
+}
+
 // TestForecasterStates reads what forecasters of each version wrote after the same samples. Each must then
 // know as much as one of today that has seen them. Its methods may have changed, so the forecasts
 // need only be close.

@@ -3,6 +3,7 @@ package health
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +25,19 @@ func TestReleasedAlarm(t *testing.T) {
 		alarms := openWithJournal(t, journal).AcknowledgeAlarms().Problems
 		if len(alarms) != 1 || alarms[0].Summary() != "hv1: "+text || alarms[0].Since.IsZero() {
 			t.Errorf("read %+v, want one alarm of hv1", alarms)
+		}
+	})
+}
+
+func TestReleasedDeath(t *testing.T) {
+	record := func(t *testing.T, journal *historytest.Journal) {
+		openWithJournal(t, journal).AddDeath(Death{VM: "id-web", Name: "web", WasKilledForMemory: true})
+	}
+
+	promised.ForEachJournal(t, "death.json", record, func(t *testing.T, journal *historytest.Journal) {
+		got := openWithJournal(t, journal).listAlarms()
+		if len(got) != 1 || got[0].Code != VMDied || got[0].Subject != "id-web" || !strings.Contains(got[0].Text, "killed VM web") {
+			t.Errorf("read %+v, want the death of web", got)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 // watchedHost has the one VM db.
 type watchedHost struct {
 	t       *testing.T
-	journal historytest.Journal
+	journal *historytest.Journal
 	watch   *deathWatch
 	deaths  []driver.Death
 }
@@ -24,7 +24,7 @@ type hostStep func(*watchedHost)
 
 func restartAgent(h *watchedHost) {
 	report := func(death driver.Death) { h.deaths = append(h.deaths, death) }
-	watch, err := openDeathWatch(driver.Agent{Journal: &h.journal, Logger: slog.New(slog.DiscardHandler), NoteDeath: report})
+	watch, err := openDeathWatch(driver.Agent{Journal: h.journal, Logger: slog.New(slog.DiscardHandler), NoteDeath: report})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 		"a switchover without libvirtd":    {steps: []hostStep{listsRunning, listDomain(crashedWithToken, 0)}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := &watchedHost{t: t}
+			h := &watchedHost{t: t, journal: &historytest.Journal{}}
 			restartAgent(h)
 			for _, step := range c.steps {
 				time.Sleep(time.Second)

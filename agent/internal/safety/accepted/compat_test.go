@@ -28,3 +28,20 @@ func TestReleasedAcceptance(t *testing.T) {
 		}
 	})
 }
+
+func TestReleasedAcceptanceOfAnElement(t *testing.T) {
+	serial := withElement("devices/serial")
+	record := func(t *testing.T, journal *historytest.Journal) {
+		mustAccept(t, openFindings(t, journal), serial.Name, serialID, reportGuest(serial))
+	}
+
+	promised.ForEachJournal(t, "accepted-element.json", record, func(t *testing.T, journal *historytest.Journal) {
+		findings := openFindings(t, journal)
+		renamed := *serial
+		renamed.Name = "media"
+
+		expectAdmitted(t, findings, &renamed, true)
+		expectAdmitted(t, findings, &guestWithGPU, true) // the probe of a source of release 0.8.0
+		expectAdmitted(t, findings, withElement("devices/redirdev"), false)
+	})
+}

@@ -1,0 +1,31 @@
+package libvirt
+
+import (
+	"slices"
+	"testing"
+
+	"headroom/agent/history/historytest"
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/tests/compat/promised"
+)
+
+func TestReleasedRunningVMs(t *testing.T) {
+	play := func(t *testing.T, journal *historytest.Journal, dom platform.Domain) []driver.Death {
+		h := &watchedHost{t: t, journal: journal}
+		restartAgent(h)
+		listDomain(dom, 0)(h)
+		return h.deaths
+	}
+	record := func(t *testing.T, journal *historytest.Journal) {
+		play(t, journal, platform.Domain{State: platform.Running})
+	}
+
+	promised.ForEachJournal(t, "running-vms.json", record, func(t *testing.T, journal *historytest.Journal) {
+		got := play(t, journal, platform.Domain{State: platform.ShutOff, Reason: platform.ReasonCrashed})
+		want := []driver.Death{{VM: "1", Name: "db", PrecedesStart: true}}
+		if !slices.Equal(got, want) {
+			t.Errorf("a crash during the upgrade gives %+v, want %+v", got, want)
+		}
+	})
+}
