@@ -78,20 +78,27 @@ func awaitMeasured(h host) step {
 	}
 }
 
-// awaitResumed waits until a host's agent has noticed the end of the pause in which a check reads a VM's disk.
+// awaitResumed waits until the inventory of a host's agent shows the end of the pause in which a check reads a VM's disk.
+// A return that no operator has approved decides by that inventory, and its refusal is final.
 func awaitResumed(h host) step {
-	isPaused := func(o api.Obstacle) bool { return strings.Contains(o.Text, "it is paused") }
+	isPaused := func(b api.Blocker) bool { return strings.Contains(b.Text, "it is paused") }
 
 	return func(ctx context.Context, p *play) error {
 		agent := p.site.cluster.Nodes[h].Client
-		return p.forEachVM(ctx, func(v *vm, ctx context.Context) error {
-			return outlastCaches(ctx, func() error {
-				answer, err := agent.Destinations(ctx, v.name)
-				if err == nil && slices.ContainsFunc(answer.Obstacles, isPaused) {
-					return fmt.Errorf("the agent of %s still reports %s as paused", h, v.name)
-				}
+		return outlastCaches(ctx, func() error {
+			// A preview waits for a new inventory. An earlier one may have begun during the pause.
+			if _, err := agent.PreviewDrain(ctx, api.DrainRequest{}); err != nil {
 				return err
-			})
+			}
+
+			listed, err := agent.VMs(ctx)
+			for _, guest := range listed {
+				isOwn := slices.ContainsFunc(p.vms, func(v *vm) bool { return v.name == guest.Name })
+				if isOwn && slices.ContainsFunc(guest.Blockers, isPaused) {
+					return fmt.Errorf("the agent of %s still reports %s as paused", h, guest.Name)
+				}
+			}
+			return err
 		})
 	}
 }
