@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -149,12 +150,19 @@ func (m *Machine) StartMigration(ctx context.Context, vm string, to *Machine, fl
 	var refusal error
 	err := m.retry(ctx, func() error {
 		refusal = m.ask(ctx, &started, strings.Join(append([]string{"migrate", vm, "--to", to.Name()}, flags...), " "))
-		if refusal != nil && (strings.Contains(refusal.Error(), "would have a load of") || strings.Contains(refusal.Error(), "try again")) {
-			return refusal // a guest needs much while it boots, and the agents learn of a new disk after a moment
+		if refusal != nil && isPassing(refusal) {
+			return refusal
 		}
 		return nil
 	})
 	return started.Attempt, cmp.Or(err, refusal)
+}
+
+// isPassing reports whether a refusal ends by itself: a guest needs much while it boots, and the agents learn of a new disk,
+// or of the network that DefineGuest starts, within half a minute.
+func isPassing(refusal error) bool {
+	texts := []string{"would have a load of", "try again", "needs network default,"}
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(refusal.Error(), text) })
 }
 
 // WaitMigration waits until a migration is as wanted, and returns it.
