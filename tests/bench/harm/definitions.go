@@ -109,7 +109,12 @@ const (
 		`virsh checkpoint-delete $vm monday --children`
 )
 
-var attachEncrypted = "qemu-img create -f luks --object secret,id=key,file=/run/$vm.key -o key-secret=key,iter-time=10 $images/$vm.luks 1M; " +
+// createEncrypted tries several times: qemu-img times its key derivation, and fails if that took less than a tick of the kernel's clock.
+const createEncrypted = "for try in $(seq 20); do " +
+	"qemu-img create -f luks --object secret,id=key,file=/run/$vm.key -o key-secret=key,iter-time=10 $images/$vm.luks 1M && break; " +
+	"test $try -lt 20; done; "
+
+var attachEncrypted = createEncrypted +
 	attachXML("<disk type='file'><source file='$images/$vm.luks'><encryption format='luks'><secret type='passphrase' uuid='"+
 		secretID+"'/></encryption></source>"+
 		"<target dev='vdb' bus='virtio'/></disk>")
