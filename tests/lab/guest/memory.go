@@ -11,6 +11,10 @@ import (
 // writeInterval is short against a pass of a migration.
 const writeInterval = 10 * time.Millisecond
 
+// maxBacklog is how much of a stall the writer makes up for. A write of one byte to each page costs so little that
+// a fast host's guest could otherwise keep its rate in the hundredth of its time that auto-converge leaves.
+const maxBacklog = 100 * time.Millisecond
+
 // fillMemory allocates three quarters of the free memory, and writes to each page: QEMU does
 // not send pages without content.
 func fillMemory() ([]byte, error) {
@@ -34,9 +38,13 @@ func fillMemory() ([]byte, error) {
 
 // writeMemory writes without end to one page after the other, at this rate in MiB/s.
 func writeMemory(memory []byte, rate int) {
-	begun, written := time.Now(), 0
+	last, due, written := time.Now(), 0, 0
 	for range time.Tick(writeInterval) {
-		for due := int(time.Since(begun).Seconds() * float64(rate<<20)); written < due; written += os.Getpagesize() {
+		now := time.Now()
+		due += int(min(now.Sub(last), maxBacklog).Seconds() * float64(rate<<20))
+		last = now
+
+		for ; written < due; written += os.Getpagesize() {
 			memory[written%len(memory)]++
 		}
 		flushTranslations(memory)
