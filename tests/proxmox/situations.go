@@ -112,7 +112,7 @@ var ruleSituations = []Situation{
 	{Name: "a tag is misspelt", guest: withTags("headroom.anti-afinity.db"), play: isRefused("tag headroom.anti-afinity.db.*anti-affinity")},
 	{Name: "tags keep guests apart", guest: withTags("headroom.anti-affinity.group+db"), play: isRefused("must not share a host with db"),
 		prepare: hasNeighbour(func(g *guest) { g.node, g.config["tags"] = "h1", "headroom.anti-affinity.group+db" })},
-	{Name: "a rule is to be added", play: expectOutput("h0", "rules add web anti-affinity db", "on VM 100, add the tag headroom.anti-affinity.db")},
+	{Name: "a rule is to be added", play: expectOutput("h0", "rules add web anti-affinity db", "qm set 100 --tags headroom.anti-affinity.db")},
 }
 
 var haSituations = []Situation{
@@ -145,7 +145,7 @@ var haSituations = []Situation{
 		cluster: func(s *state) { s.version, s.groups = 8, []object{{"group": "fast", "nodes": "h0", "restricted": 1}} },
 		play:    expectOutput("h0", "capacity", `Without h0, web fits on no host: HA group fast`)},
 	{Name: "Proxmox VE rebalances", mode: "auto", cluster: func(s *state) { s.rebalances = true },
-		play: inOrder(expectOutput("h0", "doctor", "only advises: Proxmox VE rebalances"), expectOutput("h0", "status", `Mode: +advise`))},
+		play: inOrder(expectOutput("h0", "doctor", "leaves load balancing and HA's guests to it"), expectOutput("h0", "status", `Mode: +auto`))},
 }
 
 var faultSituations = []Situation{
