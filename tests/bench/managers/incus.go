@@ -361,6 +361,14 @@ const restartIncus = `pkill -KILL qemu-system
 		timeout 120 incus query /1.0 | grep -q '"driver": .*qemu' && exit
 	done; false`
 
+// awaitHeartbeats waits for a new heartbeat of each member. Until then, Incus can still mark a restarted member as offline.
+const awaitHeartbeats = `query="SELECT 'fresh=' || (min(unixepoch(heartbeat)) > $(date +%s)) FROM nodes"
+	until incus admin sql global "$query" | grep -q fresh=1; do
+		[ $SECONDS -lt 300 ] || { echo "a member of Incus has no heartbeat" >&2; exit 1; }
+		sleep 4
+	done
+	`
+
 // replaceGuest starts anew with another guest: after incusd has died during a move, a VM may not move again
 // before it is restarted.
 func (p *pair) replaceGuest(ctx context.Context) (err error) {
@@ -369,8 +377,7 @@ func (p *pair) replaceGuest(ctx context.Context) (err error) {
 		_ = p.from.RunQuietly(ctx, "timeout 60 incus delete --force "+p.guest) // one that stays is stopped, and in nobody's way
 		p.guest += "x"
 		if err = cmp.Or(err, p.from.LaunchTinyGuest(ctx, p.guest, "")); err == nil {
-			// Incus may have a member as offline for a while after it was killed.
-			return p.from.RunQuietly(ctx, scriptHead+"says '1 of 1 host' doctor "+p.guest)
+			return p.from.RunQuietly(ctx, awaitHeartbeats+scriptHead+"says '1 of 1 host' doctor "+p.guest)
 		}
 		fmt.Fprintln(os.Stderr, "no new guest yet:", err)
 	}
