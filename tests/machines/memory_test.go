@@ -83,7 +83,8 @@ func describeMemoryGuest(name string) machines.Guest {
 	return machines.Guest{Name: name, Demand: "constant:0.01", MemoryMiB: memoryGuestMiB, Interval: 5 * time.Second}
 }
 
-// startPausedGuest starts a guest that occupies all its memory, and does not boot.
+// startPausedGuest starts a guest that occupies all its memory, and suspends it before it has booted.
+// It must have run for a moment, because a guest that has never run counts only with the memory of its QEMU.
 func startPausedGuest(t *testing.T, m *machines.Machine, name string) {
 	t.Helper()
 	guest := describeMemoryGuest(name)
@@ -91,7 +92,10 @@ func startPausedGuest(t *testing.T, m *machines.Machine, name string) {
 	if err := m.DefineGuest(t.Context(), guest); err != nil {
 		t.Fatal(err)
 	}
-	run(t, m, "virsh start --paused "+name)
+
+	run(t, m, "virsh start "+name)
+	waitFor(t, m, time.Minute, "virsh domstats --vcpu "+name+" | grep -qE 'vcpu.0.time=[0-9]{9}'") // at least 0.1 s, in ns
+	run(t, m, "virsh suspend "+name)
 }
 
 func checkUsableStays(t *testing.T, before, now float64) {
