@@ -32,6 +32,7 @@ type diagnosisKey struct {
 	vm       string
 	resource api.Resource
 	from, to int64
+	guests   int // grows if a slowed guest becomes known later
 }
 
 // addDiagnoses sets those that are cached, and as many more as its limits allow. The list has the worst incident first.
@@ -46,7 +47,7 @@ func (c *diagnosisCache) addDiagnoses(ctx context.Context, s *Service, list []ap
 	for i := range list {
 		incident := &list[i]
 		g := usage.NewGrid(incident.From.Add(-calmLead), incident.From.Add(min(incident.To.Sub(incident.From), examinedTime)), usage.CoarseStep)
-		key := diagnosisKey{incident.Guests[0].VM, incident.Resource, g.From.Unix(), g.End().Unix()}
+		key := diagnosisKey{incident.Guests[0].VM, incident.Resource, g.From.Unix(), g.End().Unix(), incident.GuestCount}
 
 		_, isKnown := c.known[key]
 		hasTime := s.opts.Recorded != nil || time.Since(began) < diagnosisTime // no caller of an assessment has a deadline

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// These limit the cache to about 30 MiB. A day with more slowdowns keeps its worst ones.
+	// These limit the cache to about 40 MiB. A day with more slowdowns keeps its worst ones.
 	maxCachedDays     = 70
 	maxDailySlowdowns = 4000
 	// settleTime is how long after its end a day may still get samples. Until then it is cached for openDayTime.
@@ -29,7 +29,9 @@ type slowdownCache struct {
 
 type cachedDay struct {
 	slowdowns []incidents.Slowdown
-	readAt    time.Time
+	// isRead has the guests that need not be read again. One that the catalog gains later may have history on this day.
+	isRead map[string]bool
+	readAt time.Time
 }
 
 func (d cachedDay) isCurrent(start, now time.Time) bool {
@@ -44,37 +46,53 @@ func (c *slowdownCache) readDays(ctx context.Context, s *Service, from, to time.
 		c.days = map[int64]cachedDay{}
 	}
 
+	guests := s.ListEntries()
 	days := usage.NewGrid(from, to, units.Day)
 	for i := range days.Len {
 		start, now := days.StartOf(i), time.Now()
 		day := c.days[start.Unix()]
 		if !day.isCurrent(start, now) {
-			day.slowdowns, err = s.readSlowdowns(ctx, usage.NewGrid(start, start.Add(units.Day), usage.CoarseStep))
-			if err != nil {
-				return nil, err
-			}
-
-			day.readAt = now
-			c.days[start.Unix()] = day
+			day = cachedDay{readAt: now}
 		}
+
+		day, err = day.addGuests(ctx, s.reader, guests, usage.NewGrid(start, start.Add(units.Day), usage.CoarseStep))
+		if err != nil {
+			return nil, err
+		}
+
+		c.days[start.Unix()] = day
 		all = append(all, day.slowdowns...)
 	}
 	return all, nil
 }
 
-func (s *Service) readSlowdowns(ctx context.Context, g usage.Grid) (found []incidents.Slowdown, err error) {
-	for _, e := range s.ListEntries() {
-		if !e.MayHaveData(g.From, g.End()) {
+// addGuests returns the day with the slowdowns of the guests that have not been read yet.
+func (d cachedDay) addGuests(ctx context.Context, reader usage.Reader, guests []usage.Entry, g usage.Grid) (cachedDay, error) {
+	found := slices.Clone(d.slowdowns)
+	isRead := map[string]bool{}
+	for _, slowdown := range found {
+		isRead[slowdown.VM] = true
+	}
+
+	for i := range guests {
+		guest := &guests[i]
+		if !guest.MayHaveData(g.From, g.End()) {
 			continue
 		}
 
-		table, err := s.reader.ReadVM(e.ID, g, incidents.Metrics...)
-		if err != nil || ctx.Err() != nil {
-			return nil, cmp.Or(err, ctx.Err())
+		isRead[guest.ID] = true
+		if d.isRead[guest.ID] {
+			continue
 		}
-		found = append(found, incidents.FindSlowdowns(&e, table, g)...)
+
+		table, err := reader.ReadVM(guest.ID, g, incidents.Metrics...)
+		if err != nil || ctx.Err() != nil {
+			return cachedDay{}, cmp.Or(err, ctx.Err())
+		}
+		found = append(found, incidents.FindSlowdowns(guest, table, g)...)
 	}
 
 	slices.SortStableFunc(found, func(a, b incidents.Slowdown) int { return cmp.Compare(b.LostS, a.LostS) })
-	return slices.Clone(found[:min(len(found), maxDailySlowdowns)]), nil
+	worst := slices.Clone(found[:min(len(found), maxDailySlowdowns)])
+	return cachedDay{slowdowns: worst, isRead: isRead, readAt: d.readAt}, nil
 }
