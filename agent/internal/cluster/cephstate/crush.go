@@ -95,13 +95,15 @@ func (w *ruleWalk) followRule() copyCounts {
 	for steps := w.steps; len(steps) > 0; {
 		take := steps[0]
 		end := slices.IndexFunc(steps, func(step crushStep) bool { return step[0] == "emit" })
-		if take[0] != "take" || len(take) < 2 || end < 0 {
+		isPlain := len(take) == 2
+		hasClass := len(take) == 4 && take[2] == "class"
+		if take[0] != "take" || !isPlain && !hasClass || end < 0 {
 			w.hasFailed = true
 			break
 		}
 
 		w.class = ""
-		if len(take) == 4 {
+		if hasClass {
 			w.class = take[3]
 		}
 		parts = append(parts, w.followSteps(take[1], steps[1:end]))
@@ -124,8 +126,13 @@ func (w *ruleWalk) followSteps(item string, steps []crushStep) copyCounts {
 		w.hasFailed = true
 		return copyCounts{}
 	}
-	count, _ := strconv.Atoi(step[2]) // 0 stands for all copies
-	if count <= 0 {
+
+	count, err := strconv.Atoi(step[2])
+	if err != nil {
+		w.hasFailed = true
+		return copyCounts{}
+	}
+	if count <= 0 { // 0 stands for all copies
 		count += w.size
 	}
 	if step[0] == "chooseleaf" {
@@ -162,6 +169,9 @@ func (w *ruleWalk) listBelow(item, kind string) (found []string) {
 
 	node, isBucket := w.crush.buckets[item]
 	switch {
+	case !isBucket && !strings.HasPrefix(item, "osd."): // its definition was not understood
+		w.hasFailed = true
+		return nil
 	case w.hasFailed || !isBucket && kind != w.crush.deviceKind:
 		return nil
 	case !isBucket || node.kind == kind:

@@ -3,6 +3,7 @@ package cephstate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,8 +51,30 @@ func (s *stop) listPools(ctx context.Context) ([]Pool, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.status.verifyPools(pools); err != nil {
+		return nil, err
+	}
+
 	s.pools = pools
 	return pools, nil
+}
+
+// verifyPools returns an error if the replies lack something without which every stop would seem safe.
+func (s *Status) verifyPools(pools []Pool) error {
+	hasGroups := len(s.Groups.ByState) > 0
+	switch {
+	case hasGroups && len(pools) == 0:
+		return errors.New("the list of pools is empty, although Ceph has placement groups")
+	case !hasGroups && len(pools) > 0:
+		return errors.New("the status of Ceph lacks the states of the placement groups")
+	}
+
+	for _, pool := range pools {
+		if pool.Size < 1 || pool.MinSize < 1 {
+			return fmt.Errorf("the pool %.80q is listed without its size or min_size", pool.Name)
+		}
+	}
+	return nil
 }
 
 // isAtRest reports whether all other OSDs run and have their data, and Ceph counts on all sites.

@@ -55,8 +55,8 @@ type groupEntry struct {
 }
 
 type poolContent struct {
-	Objects int64 `json:"num_objects"`
-	Bytes   int64 `json:"num_bytes"`
+	Objects *int64 `json:"num_objects"` // nil: not known
+	Bytes   int64  `json:"num_bytes"`
 }
 
 // An RBD pool without images keeps up to three objects. Only rbd_info has data, and any image would add to that.
@@ -67,8 +67,12 @@ const (
 
 // isEmptyWith is false for a pool of CephFS, since a mounted file system may write its first file at any time.
 func (p *poolEntry) isEmptyWith(content poolContent) bool {
-	hasNoImage := p.Applications.RBD != nil && content.Objects <= emptyRBDObjects && content.Bytes == emptyRBDBytes
-	return p.Applications.CephFS == nil && (content.Objects == 0 || hasNoImage)
+	if content.Objects == nil {
+		return false
+	}
+
+	hasNoImage := p.Applications.RBD != nil && *content.Objects <= emptyRBDObjects && content.Bytes == emptyRBDBytes
+	return p.Applications.CephFS == nil && (*content.Objects == 0 || hasNoImage)
 }
 
 // poolQueries avoid the full dump, which has kilobytes for each group. A later entry of a group replaces the earlier one.
@@ -104,12 +108,12 @@ func joinPools(osds *osdMap, dump *managerDump) (pools []Pool) {
 	groupsByPool := sortGroups(osds, dump.Groups)
 	for _, entry := range osds.Pools {
 		groups := groupsByPool[strconv.Itoa(entry.ID)]
-		if len(groups) < entry.Groups { // the manager has just started
+		if len(groups) < max(1, entry.Groups) { // the manager has just started
 			groups = append(groups, Group{State: unknownState})
 		}
 
 		pool := Pool{Name: entry.Name, Size: entry.Size, MinSize: entry.MinSize, Placement: groups, Stretch: osds.tree.newStretch(&entry)}
-		isReported := !slices.ContainsFunc(groups, func(g Group) bool { return g.isIn(unknownState) })
+		isReported := !slices.ContainsFunc(groups, func(g Group) bool { return g.isUnknown() })
 		for _, statistics := range dump.Pools {
 			if statistics.ID == entry.ID {
 				pool.IsEmpty = isReported && entry.isEmptyWith(statistics.Sum)

@@ -70,13 +70,18 @@ const unknownState = "unknown"
 
 func (g *Group) isIn(state string) bool { return slices.Contains(strings.Split(g.State, "+"), state) }
 
+// isUnknown is also true for an entry that is not understood: an active group always has OSDs.
+func (g *Group) isUnknown() bool {
+	return g.State == "" || g.isIn(unknownState) || g.isIn("active") && len(g.Acting) == 0
+}
+
 // Groups are all placement groups of a pool.
 type Groups []Group
 
 // PredictLoss implements Placement.
 func (groups Groups) PredictLoss(outage Outage) (worst Loss) {
 	for _, group := range groups {
-		if group.isIn(unknownState) {
+		if group.isUnknown() {
 			return Loss{IsUnknown: true}
 		}
 

@@ -47,7 +47,14 @@ type groupCount struct {
 type flag bool
 
 func (f *flag) UnmarshalJSON(text []byte) error {
-	*f = string(text) == "true" || string(text) == "1"
+	switch strings.Trim(string(text), `"`) {
+	case "true", "1":
+		*f = true
+	case "false", "0", "null", "":
+		*f = false
+	default:
+		return fmt.Errorf("%.40s is neither true nor false", text)
+	}
 	return nil
 }
 

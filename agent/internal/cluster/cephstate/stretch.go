@@ -25,54 +25,6 @@ func (s Stretch) without(sites []string) Stretch {
 	return s
 }
 
-// MonitorMap is the reply to `mon dump`.
-type MonitorMap struct {
-	IsStretched flag           `json:"stretch_mode"`
-	Tiebreaker  string         `json:"tiebreaker_mon"`
-	Members     []monitorEntry `json:"mons"`
-}
-
-type monitorEntry struct {
-	Name string `json:"name"`
-	// Location is a text such as "{datacenter=east,rack=r1}". Another form must not make the whole status unreadable.
-	Location any `json:"crush_location"`
-}
-
-// parseLocation returns the monitor's CRUSH buckets by their type.
-func (e monitorEntry) parseLocation() map[string]string {
-	text, _ := e.Location.(string)
-	buckets := map[string]string{}
-	for pair := range strings.SplitSeq(strings.Trim(text, "{}"), ",") {
-		if kind, name, isPair := strings.Cut(pair, "="); isPair {
-			buckets[kind] = name
-		}
-	}
-	return buckets
-}
-
-// listSites returns the monitors of the two sites that have data; nil: the map is not stretched, or not understood.
-// The map does not name the type of bucket that divides the sites. It is the one by which the tiebreaker is at a third place.
-func (m *MonitorMap) listSites() map[string][]string {
-	i := slices.IndexFunc(m.Members, func(e monitorEntry) bool { return e.Name == m.Tiebreaker })
-	if !m.IsStretched || i < 0 {
-		return nil
-	}
-
-	third := m.Members[i].parseLocation()
-	for _, kind := range slices.Sorted(maps.Keys(third)) {
-		sites := map[string][]string{}
-		for _, member := range m.Members {
-			if site := member.parseLocation()[kind]; site != third[kind] {
-				sites[site] = append(sites[site], member.Name)
-			}
-		}
-		if len(sites) == 2 && sites[""] == nil {
-			return sites
-		}
-	}
-	return nil
-}
-
 const (
 	// degradedStretchCheck is raised from when Ceph gives up a site until that site begins to recover.
 	degradedStretchCheck = "DEGRADED_STRETCH_MODE"
@@ -86,9 +38,12 @@ func (s *Status) dependsOnOneSite() bool {
 	return s.isRaised(degradedStretchCheck) || s.isRaised(recoveringStretchCheck)
 }
 
+// isStretched also believes the health checks, in case the monitors' map is not understood.
+func (s *Status) isStretched() bool { return bool(s.Monitors.IsStretched) || s.dependsOnOneSite() }
+
 // deriveStretch serves a Source that does not report the needs of each pool. In stretch mode, all pools have the same.
 func (m *CrushMap) deriveStretch(status *Status) *Stretch {
-	if !status.Monitors.IsStretched {
+	if !status.isStretched() {
 		return nil
 	}
 
@@ -96,6 +51,10 @@ func (m *CrushMap) deriveStretch(status *Status) *Stretch {
 	sites := status.Monitors.listSites()
 	for _, site := range slices.Sorted(maps.Keys(sites)) {
 		stretch.Sites[site] = m.listOSDs(site)
+		if len(stretch.Sites[site]) == 0 { // the CRUSH map is not understood
+			return &Stretch{Count: 2}
+		}
+
 		if !status.isRaised(degradedStretchCheck) || status.hasQuorumMember(sites[site]) {
 			stretch.Mandatory = append(stretch.Mandatory, site)
 		}
@@ -230,6 +189,10 @@ func (s *stop) hasRemainingOSD(osds OSDSet) bool {
 // (Monitor::session_stretch_allowed), and cannot activate a placement group without one after an OSD has stopped.
 func (s *stop) checkSiteMonitors(ctx context.Context) (harms []Harm, _ error) {
 	sites := s.status.Monitors.listSites()
+	if sites == nil && s.status.isStretched() {
+		return s.checkUnknownSites(), nil
+	}
+
 	offline := listIDs(s.listOffline(Monitor))
 	leavingOSDs := filter(selectService(s.remaining, OSD), func(d Daemon) bool { return slices.Contains(s.absent, d) })
 	if len(selectService(s.own, OSD))+len(leavingOSDs) == 0 && !s.status.dependsOnOneSite() {

@@ -17,8 +17,12 @@ type stretchCluster struct {
 	osds osdMap
 }
 
-// The fields are those of Ceph 16.2.15.
+// The fields are those of Ceph 16.2.15. Ceph 20.2.4 differs in the locations.
 const (
+	stretchMonitorMap20 = `{"stretch_mode": true, "tiebreaker_mon": "t", "mons": [
+		{"name": "a", "crush_location": [{"key": "room", "val": "east"}]}, {"name": "b", "crush_location": [{"key": "room", "val": "east"}]},
+		{"name": "c", "crush_location": [{"key": "room", "val": "west"}]}, {"name": "d", "crush_location": [{"key": "room", "val": "west"}]},
+		{"name": "t", "crush_location": [{"key": "room", "val": "arbiter"}]}]}`
 	stretchMonitorMap = `{"stretch_mode": true, "tiebreaker_mon": "t", "mons": [
 		{"name": "a", "crush_location": "{room=east}"}, {"name": "b", "crush_location": "{room=east}"},
 		{"name": "c", "crush_location": "{room=west}"}, {"name": "d", "crush_location": "{room=west}"},
@@ -32,7 +36,7 @@ const (
 		{"id": -3, "type_id": 1, "children": [4, 5]}, {"id": -4, "type_id": 1, "children": [6, 7]}]}`
 )
 
-func newStretchCluster(t *testing.T) *stretchCluster {
+func newStretchCluster(t *testing.T, monitorMap string) *stretchCluster {
 	c := &stretchCluster{mockCluster: newMockCluster()}
 	c.Source, c.Self, c.daemons = c, Host{Name: "a"}, nil
 	add := func(service Service, id, host string) {
@@ -49,7 +53,7 @@ func newStretchCluster(t *testing.T) *stretchCluster {
 	}
 	c.status.OSDs.All, c.status.OSDs.Up = 8, 8
 
-	for text, value := range map[string]any{stretchMonitorMap: &c.status.Monitors, stretchOSDMap: &c.osds, stretchTree: &c.osds.tree} {
+	for text, value := range map[string]any{monitorMap: &c.status.Monitors, stretchOSDMap: &c.osds, stretchTree: &c.osds.tree} {
 		if err := json.Unmarshal([]byte(text), value); err != nil {
 			t.Fatal(err)
 		}
@@ -183,26 +187,63 @@ var stretchCases = map[string]struct {
 	}, "outage osd/vms"},
 }
 
-func TestStretchMode(t *testing.T) {
+func checkStretchCase(t *testing.T, monitorMap string, change func(*stretchCluster), want string) {
 	for source, listPools := range stretchSources {
-		for name, test := range stretchCases {
-			synctest.Test(t, func(t *testing.T) {
-				c := newStretchCluster(t)
-				test.change(c)
-				c.pools = listPools(c)
+		synctest.Test(t, func(t *testing.T) {
+			c := newStretchCluster(t, monitorMap)
+			change(c)
+			c.pools = listPools(c)
 
-				a, err := c.Assess(t.Context())
-				if got := summarize(Assessment{Harms: a.Harms}, err); got != test.want {
-					t.Errorf("%s, by %s: got %q, want %q", name, source, got, test.want)
-				}
-			})
+			a, err := c.Assess(t.Context())
+			if got := summarize(Assessment{Harms: a.Harms}, err); got != want {
+				t.Errorf("by %s: got %q, want %q", source, got, want)
+			}
+		})
+	}
+}
+
+func TestStretchMode(t *testing.T) {
+	for version, monitorMap := range map[string]string{"Ceph 16": stretchMonitorMap, "Ceph 20": stretchMonitorMap20} {
+		for name, test := range stretchCases {
+			t.Run(version+"/"+name, func(t *testing.T) { checkStretchCase(t, monitorMap, test.change, test.want) })
 		}
+	}
+}
+
+func TestUnknownSitesAllowOnlyOneMonitorToStop(t *testing.T) {
+	unreadable := strings.ReplaceAll(stretchMonitorMap20, `"val"`, `"name"`)
+	for name, test := range map[string]struct {
+		change func(*stretchCluster)
+		want   string
+	}{
+		"healthy":                 {func(*stretchCluster) {}, ""},
+		"the tiebreaker is down":  {func(c *stretchCluster) { c.stopDaemons("mon.t") }, ""},
+		"another monitor is down": {func(c *stretchCluster) { c.stopDaemons("mon.b") }, "outage mon/"},
+		"another monitor hangs":   {func(c *stretchCluster) { c.dead = []string{"mon.b"} }, "outage mon/"},
+		"it has two monitors":     {func(c *stretchCluster) { c.moveDaemon("mon.b", "a") }, "layout mon/"},
+		"the tiebreaker's host": {func(c *stretchCluster) {
+			c.stopDaemons("mon.b")
+			c.Self.Name = "t"
+		}, ""},
+		"it has only OSDs, and a monitor is down": {func(c *stretchCluster) {
+			c.moveDaemon("mon.a", "m")
+			c.stopDaemons("mon.b")
+		}, ""},
+		"it has only OSDs, and two monitors are down": {func(c *stretchCluster) {
+			c.moveDaemon("mon.a", "m")
+			c.stopDaemons("mon.a", "mon.b")
+		}, "outage osd/"},
+		"a site has only one monitor": {func(c *stretchCluster) {
+			c.status.Monitors.Members = slices.Delete(c.status.Monitors.Members, 1, 2)
+		}, "layout mon/"},
+	} {
+		t.Run(name, func(t *testing.T) { checkStretchCase(t, unreadable, test.change, test.want) })
 	}
 }
 
 func TestSiteThatIsStillGivenUpIsAFault(t *testing.T) {
 	for _, check := range []string{degradedStretchCheck, recoveringStretchCheck} {
-		c := newStretchCluster(t)
+		c := newStretchCluster(t, stretchMonitorMap)
 		c.restartWest(check)
 
 		if faults := c.status.ListFaults(); len(faults) != 1 {
@@ -229,6 +270,7 @@ func TestPoolMayNeedOnlySomeSites(t *testing.T) {
 
 func FuzzSites(f *testing.F) {
 	f.Add(stretchMonitorMap, stretchTree)
+	f.Add(stretchMonitorMap20, stretchTree)
 	f.Add(`{"stretch_mode": 1, "mons": [{}]}`, `{"nodes": [{"id": -1, "type_id": 7, "children": [-1, 0]}]}`)
 	f.Fuzz(func(t *testing.T, monitorText, treeText string) {
 		var monitors MonitorMap
