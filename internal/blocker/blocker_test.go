@@ -18,6 +18,7 @@ var expectations = map[Code]struct{ stops, lets, lasts string }{
 	Unreadable:    {"manual drain return follow optional", "failover", lasting},
 	Hung:          {"manual drain return follow optional", "failover", lasting},
 	HARule:        {"manual drain return follow optional", "failover", lasting},
+	Terraform:     {"manual drain follow optional", "return failover", lasting},
 	Container:     {"manual drain return follow optional", "failover", lasting},
 	NoGuard:       {"drain return follow optional", "manual failover", lasting},
 	AdviseOnly:    {"manual drain return", "follow optional failover", lasting},
@@ -119,6 +120,10 @@ func TestReleasedFieldsGiveAPeerTheSameVerdict(t *testing.T) {
 			received := List{}.Reconcile(list.ToReleased())
 
 			for _, cause := range []Cause{Drain, Return, Follow, Optional, Failover} {
+				if cause == Return && list.Has(Terraform) { // the guest's own host decides on its return
+					continue
+				}
+
 				request := Request{Cause: cause}
 				if (list.Filter(request) == nil) != (received.Filter(request) == nil) {
 					t.Errorf("cause %d: %v is received as %v", cause, list, received)

@@ -10,6 +10,7 @@ const (
 	Unreadable    Code = "unreadable"     // the platform does not describe it now
 	Hung          Code = "hung"           // QEMU does not answer, or a disk cannot be inspected
 	HARule        Code = "ha_rule"        // a rule of the platform's HA lets only HA move it
+	Terraform     Code = "terraform"      // Terraform would replace it on another host, and its owner has not consented
 	Container     Code = "container"      // it would be restarted, and nobody has allowed that
 	LocalDisks    Code = "local_disks"    // its disks would be copied; Request.WithDisks allows that
 	NoGuard       Code = "no_guard"       // nothing would keep it from running on two hosts
@@ -73,6 +74,7 @@ var codeTable = map[Code]*codeRow{
 	CannotMigrate: {stops: AnyMigration, field: fieldUnmovable},
 	Hung:          {stops: AnyMigration, field: fieldUnmovable, remedy: "check its storage; `headroom health` names one that hangs"},
 	HARule:        {stops: AnyMigration, field: fieldUnmovable, rank: 1},
+	Terraform:     {stops: AnyMigration &^ Return, field: fieldUnmovable, rank: 1},
 	Container:     {stops: AnyMigration, field: fieldUnmovable, rank: 2},
 	LocalDisks:    {stops: AnyMigration | Failover, field: fieldLocalDisks},
 	NoGuard:       {stops: unlessManual, field: fieldGuard, remedy: `set migration.guard to "paused"`},
