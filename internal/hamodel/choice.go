@@ -75,6 +75,16 @@ func (r *Resource) isKeptFrom(node string) bool {
 	return false
 }
 
+// Scheduler is how HA ranks the nodes that its rules allow. A later release may have others than these.
+type Scheduler string
+
+// The schedulers, which go by the number of guests, by their configured sizes, and by the nodes' use.
+const (
+	Basic   Scheduler = "basic"
+	Static  Scheduler = "static"
+	Dynamic Scheduler = "dynamic"
+)
+
 // Counting says which guests the scheduler "basic" counts.
 type Counting string
 

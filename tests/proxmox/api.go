@@ -130,6 +130,9 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 			body = encoded
 			return
 		}
+		if list, isList := data.([]object); isList && list == nil {
+			data = []object{} // Perl writes no null for an empty list
+		}
 		reply := object{"data": data}
 		if no, ok := errors.AsType[*refusal](err); ok {
 			status, reply["message"] = no.status, no.message+"\n"

@@ -10,6 +10,8 @@ type Task struct {
 	Text string
 	// NeedsOnlyQuorum is true if the task does not involve this host, but fails if the cluster loses its quorum.
 	NeedsOnlyQuorum bool
+	// AffectsCeph is true if the task may stop daemons of Ceph or move its data. It then involves every host with such a daemon.
+	AffectsCeph bool
 }
 
 // TaskLister lists the running tasks. It asks the platform at each call.

@@ -9,7 +9,9 @@ import (
 // harmlessLXC matches key=value. The permission to use a device does not pass it through, but nobody allows one
 // particular block device without using it. Of the mounted devices, tun and fuse have no content.
 var harmlessLXC = compileChoices(`
-	lxc\.(apparmor|cap|init|prlimit|proc|signal|sysctl|cgroup2?\.(cpu|memory|pids))\..*
+	lxc\.(prlimit|proc|sysctl|cgroup2?\.(cpu|memory|pids))\..*
+	lxc\.(apparmor\.(allow_incomplete|allow_nesting|profile|raw)|cap\.(drop|keep))=.*
+	lxc\.(init\.(cmd|cwd|gid|groups|uid)|signal\.(halt|reboot|stop))=.*
 	lxc\.(arch|autodev|environment(\.runtime)?|idmap|log\.level|mount\.auto|no_new_privs|pty\.max|tty\.max|uts\.name)=.*
 	lxc\.cgroup2?\.devices\.(deny=.*|allow=[ac](\s.*)?)
 	lxc\.mount\.entry=(/dev/(net|net/tun|fuse|null|zero|u?random)\s|tmpfs\s+\S+\s+tmpfs\s).*

@@ -18,7 +18,7 @@ type qemuOption struct {
 }
 
 // emulatedDevices have no backend on the host, or one that needs an option of its own.
-const emulatedDevices = `(isa-applesmc|(intel|amd)-iommu|qemu-xhci|nec-usb-xhci|usb-(ehci|kbd|mouse|tablet)|(ich9-)?intel-hda|hda-\w+|` +
+const emulatedDevices = `(isa-applesmc|(intel|amd)-iommu|qemu-xhci|nec-usb-xhci|usb-(ehci|kbd|mouse|tablet)|(ich9-)?intel-hda|hda-(duplex|micro|output)|` +
 	`AC97|sb16|i6300esb|pvpanic(-pci)?|vmcoreinfo|pcie-root-port|(isa|pci)-serial|virtserialport|virtconsole|` +
 	`virtio-(serial|rng|keyboard|mouse|tablet)(-pci)?)`
 

@@ -78,7 +78,7 @@ type member struct {
 
 // whyStaysOn says why the member must not sleep; empty: it may.
 func (m member) whyStaysOn() string {
-	if m.isVoter() {
+	if m.mayVote() {
 		return "it has a vote in the database of Incus"
 	}
 	for _, role := range m.Roles {

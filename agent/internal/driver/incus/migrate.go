@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -43,6 +44,16 @@ func (m *Manager) readOperations(ctx context.Context) (operations, error) {
 	return getFromAPI[operations](ctx, m, "/1.0/operations?recursion=1&all-projects=true")
 }
 
+// listUnfinished includes the operations whose status is not known.
+func (all operations) listUnfinished() (unfinished []operation) {
+	for _, status := range slices.Sorted(maps.Keys(all)) {
+		if !slices.Contains([]string{"success", "failure", "cancelled"}, status) {
+			unfinished = append(unfinished, all[status]...)
+		}
+	}
+	return unfinished
+}
+
 // findOpen returns the operations on an instance that have not ended.
 func (all operations) findOpen(reference string) []operation {
 	project, name, _ := strings.Cut(reference, "/")
@@ -50,7 +61,7 @@ func (all operations) findOpen(reference string) []operation {
 		u, err := url.Parse(address)
 		return err == nil && u.Path == "/1.0/instances/"+name && cmp.Or(u.Query().Get("project"), defaultProject) == project
 	}
-	return slices.DeleteFunc(slices.Concat(all["pending"], all["running"], all["cancelling"]), func(o operation) bool {
+	return slices.DeleteFunc(all.listUnfinished(), func(o operation) bool {
 		return !slices.ContainsFunc(o.Resources.Instances, isAbout)
 	})
 }

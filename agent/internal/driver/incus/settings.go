@@ -13,18 +13,39 @@ import (
 	"headroom/internal/blocker"
 )
 
-// instanceSettings classifies the configuration of an instance in Incus 6 and 7.
+// instanceSettings classifies the configuration of an instance in Incus 6 and 7. A wildcard only stands where the user
+// names the keys, and for Incus's own state.
 var instanceSettings = safety.NewSchema(map[safety.Class]string{
 	safety.Portable: `
-		boot.* cloud-init.* environment.* image.* oci.* smbios11.* snapshots.* systemd.* user.* volatile.*
-		agent.nic_config linux.kernel_modules linux.sysctl.* migration.incremental.*
-		limits.cpu.allowance limits.cpu.priority limits.disk.priority limits.hugepages.* limits.kernel.*
+		environment.* image.* limits.kernel.* linux.sysctl.* smbios11.* systemd.credential.* systemd.credential-binary.*
+		user.* volatile.*
+		agent.nic_config linux.kernel_modules
+		boot.autorestart boot.autostart boot.autostart.delay boot.autostart.priority boot.host_shutdown_action
+		boot.host_shutdown_timeout boot.stop.priority
+		cloud-init.network-config cloud-init.user-data cloud-init.vendor-data
+		limits.cpu.allowance limits.cpu.priority limits.disk.priority
+		limits.hugepages.1GB limits.hugepages.1MB limits.hugepages.2MB limits.hugepages.64KB
 		limits.memory.enforce limits.memory.hotplug limits.memory.oom_priority limits.memory.swap
 		limits.memory.swap.priority limits.network.priority limits.processes
-		nvidia.driver.capabilities nvidia.require.* raw.apparmor raw.idmap raw.seccomp
-		security.agent.metrics security.bpffs.* security.csm security.guestapi security.guestapi.images
-		security.idmap.* security.iommu security.nesting security.privileged security.protection.*
-		security.secureboot security.selinux.* security.sev.* security.syscalls.*`,
+		migration.incremental.memory migration.incremental.memory.goal migration.incremental.memory.iterations
+		nvidia.driver.capabilities nvidia.require.cuda nvidia.require.driver
+		oci.cwd oci.dns.domain oci.dns.nameservers oci.dns.search oci.entrypoint oci.gid oci.uid
+		raw.apparmor raw.idmap raw.seccomp
+		security.agent.metrics security.csm security.guestapi security.guestapi.images security.iommu security.nesting
+		security.privileged security.secureboot
+		security.bpffs.delegate_attachs security.bpffs.delegate_cmds security.bpffs.delegate_maps
+		security.bpffs.delegate_progs security.bpffs.path
+		security.idmap.base security.idmap.isolated security.idmap.size
+		security.protection.delete security.protection.shift security.protection.start
+		security.selinux.domain security.selinux.label_rootfs security.selinux.level security.selinux.type
+		security.sev.policy.es security.sev.session.data security.sev.session.dh
+		security.syscalls.allow security.syscalls.deny security.syscalls.deny_compat security.syscalls.deny_default
+		security.syscalls.blacklist security.syscalls.blacklist_compat security.syscalls.blacklist_default
+		security.syscalls.whitelist security.syscalls.intercept.bpf security.syscalls.intercept.bpf.devices
+		security.syscalls.intercept.mknod security.syscalls.intercept.mount security.syscalls.intercept.mount.allowed
+		security.syscalls.intercept.mount.fuse security.syscalls.intercept.mount.shift
+		security.syscalls.intercept.sched_setscheduler security.syscalls.intercept.setxattr security.syscalls.intercept.sysinfo
+		snapshots.expiry snapshots.expiry.manual snapshots.pattern snapshots.schedule snapshots.schedule.stopped`,
 	safety.Inspected: `
 		cluster.evacuate limits.cpu limits.cpu.nodes limits.memory limits.memory.hugepages migration.stateful
 		nvidia.runtime security.sev`,
@@ -35,14 +56,23 @@ var instanceSettings = safety.NewSchema(map[safety.Class]string{
 var deviceSettings = map[string]safety.Schema{
 	"disk": safety.NewSchema(map[safety.Class]string{
 		safety.Portable: `
-			attached boot.priority ceph.* initial.* io.cache limits.* propagation raw.mount.options readonly
-			recursive required shift size.state wwn`,
+			attached boot.priority ceph.cluster_name ceph.user_name initial.* io.cache propagation raw.mount.options
+			readonly recursive required shift size.state wwn
+			limits.max limits.max.burst limits.max.burst.length limits.read limits.read.burst limits.read.burst.length
+			limits.write limits.write.burst limits.write.burst.length`,
 		safety.Inspected: `dependent io.bus path pool size source type`,
 	}),
 	"nic": safety.NewSchema(map[safety.Class]string{
 		safety.Portable: `
-			attached boot.priority connected gvrp host_name hwaddr ipv4.* ipv6.* limits.* mode mtu name nested
-			queue.tx.length security.* vlan vlan.tagged`,
+			attached boot.priority connected gvrp host_name hwaddr mode mtu name nested queue.tx.length vlan vlan.tagged
+			ipv4.address ipv4.address.external ipv4.gateway ipv4.host_address ipv4.host_table ipv4.host_tables
+			ipv4.neighbor_probe ipv4.routes ipv4.routes.external
+			ipv6.address ipv6.address.external ipv6.gateway ipv6.host_address ipv6.host_table ipv6.host_tables
+			ipv6.neighbor_probe ipv6.routes ipv6.routes.external
+			limits.egress limits.ingress limits.max limits.priority
+			security.acls security.acls.default.egress.action security.acls.default.egress.logged
+			security.acls.default.ingress.action security.acls.default.ingress.logged security.ipv4_filtering
+			security.ipv6_filtering security.mac_filtering security.port_isolation security.promiscuous security.trusted`,
 		safety.Inspected: `acceleration io.bus network nictype parent type`,
 	}),
 	"tpm": safety.NewSchema(map[safety.Class]string{safety.Portable: `path pathrm type`}),

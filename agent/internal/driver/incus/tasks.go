@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"headroom/agent/internal/driver"
@@ -22,9 +21,9 @@ func (m *Manager) ListTasks(ctx context.Context) ([]driver.Task, error) {
 	}
 
 	var tasks []driver.Task
-	for _, o := range slices.Concat(all["running"], all["cancelling"]) {
+	for _, o := range all.listUnfinished() {
 		if o.isWork() {
-			isElsewhere := c.server.Environment.IsClustered && o.Location != c.nodeName()
+			isElsewhere := c.server.Environment.IsClustered && o.Location != "" && o.Location != c.nodeName()
 			tasks = append(tasks, driver.Task{ID: o.ID, Text: o.describe(), NeedsOnlyQuorum: isElsewhere})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"headroom/agent/internal/cluster/quorum"
 	"headroom/internal/voting"
@@ -13,10 +14,17 @@ func (m member) isVoter() bool {
 	return slices.Contains(m.Roles, "database") || slices.Contains(m.Roles, "database-leader")
 }
 
+// mayVote is also true for a role of the database that is not known.
+func (m member) mayVote() bool {
+	return slices.ContainsFunc(m.Roles, func(role string) bool {
+		return strings.HasPrefix(role, "database") && role != "database-standby" && role != "database-client"
+	})
+}
+
 // readOwnMember also counts the votes of the database, if this member has one.
 func (m *Manager) readOwnMember(ctx context.Context, name string) (member, error) {
 	self, err := m.readMember(ctx, name)
-	if err != nil || !self.isVoter() {
+	if err != nil || !self.mayVote() {
 		return self, err
 	}
 	all, err := getFromAPI[[]member](ctx, m, "/1.0/cluster/members?recursion=1")
@@ -35,7 +43,7 @@ func countVotes(others []member) (_ voting.Tally, spare *int) {
 		switch {
 		case other.isVoter() && other.Status == online:
 			votes.Peers = append(votes.Peers, 1)
-		case other.isVoter():
+		case other.mayVote():
 			votes.Absent++
 		case other.Status == online:
 			votes.Peers = append(votes.Peers, 0)

@@ -41,6 +41,8 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 		return `"ours"`
 	case r.URL.Query().Has("typefilter"), name == "tasks" && f.requested.Load() == nil:
 		return "[]"
+	case name == "rules", name == "nodes":
+		return "[]"
 	case name == "backup":
 		return `[{"id":"nightly","pool":"prod"}]`
 	case name == "replication":

@@ -124,6 +124,9 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 		if c.node == "" {
 			return c, errors.New("the cluster's status does not name this node: see pvecm status")
 		}
+		if c.name == "" && len(c.online) > 1 { // the quorum would go unchecked
+			return c, errors.New("the cluster's status has several nodes, but no cluster: see pvecm status")
+		}
 		if c.replicas, err = m.replicas.Get(ctx, optionsAge, m.readReplicas); err != nil {
 			return c, err
 		}

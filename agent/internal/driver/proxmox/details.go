@@ -81,6 +81,8 @@ type nodeProblems struct {
 		ID    string `json:"sid"`
 		Cause string `json:"cause"`
 	} `json:"blocking-ha-resources"`
+	// unknown is the key of a further reason.
+	unknown string
 }
 
 type localDisk struct {
@@ -195,6 +197,13 @@ func (d details) listBridges() (out []string) {
 // deviceKey matches the settings that the check would find, if the token had the right to ask it.
 var deviceKey = regexp.MustCompile(`^((hostpci|usb|virtiofs)\d+|ivshmem|amd-sev|intel-tdx)$`)
 
+// isSpiceUSB reports whether a setting is a port that a SPICE client fills, and so no device of the node.
+func isSpiceUSB(key string, value word) bool {
+	first, _, _ := strings.Cut(string(value), ",")
+	device := cmp.Or(findProperty(string(value), "host"), first)
+	return strings.HasPrefix(key, "usb") && strings.EqualFold(device, "spice")
+}
+
 // addToDomain adds the details to a VM.
 func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) {
 	dom.NamesTerraform = terraform.IsNamedIn(string(g.Tags), string(d.config["description"]))
@@ -209,7 +218,7 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
-		if d.isInferred && deviceKey.MatchString(key) && !strings.Contains(string(d.config[key]), "spice") {
+		if d.isInferred && deviceKey.MatchString(key) && !isSpiceUSB(key, d.config[key]) {
 			dom.Block("it uses devices of this node: " + key)
 		}
 	}
@@ -301,6 +310,8 @@ func (p *precondition) describeLacks(node string) string {
 		return fmt.Sprintf("%s does not have its storage %s", node, n.Storages[0])
 	case len(n.Resources) > 0:
 		return fmt.Sprintf("%s does not have its mapped device %s", node, n.Resources[0])
+	case n.unknown != "":
+		return fmt.Sprintf("Proxmox VE does not allow %s (%.80s)", node, n.unknown)
 	}
 	return ""
 }

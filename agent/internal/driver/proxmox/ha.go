@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -33,6 +34,8 @@ type highAvailability struct {
 	// hasReleasedWatchdogs is true once disarming is complete.
 	hasReleasedWatchdogs bool
 	reportsFencing       bool
+	// unknownState is an entry of the status that is not understood; empty: there is none.
+	unknownState string
 	// lacksRules says that this version has groups, from which the rules are derived.
 	lacksRules bool
 	// hasGroups is also true on version 9, until HA has converted the groups.
@@ -44,16 +47,16 @@ type highAvailability struct {
 
 // service is an entry of HA's status: a guest, or else a node's resource manager.
 type service struct {
-	Type     string  `json:"type"`
-	ID       string  `json:"sid"`
-	Node     word    `json:"node"`
-	Status   string  `json:"status"`
-	State    string  `json:"state"`     // for people
-	CRMState string  `json:"crm_state"` // empty: HA has not taken it up yet
-	Wanted   string  `json:"request_state"`
-	Armed    string  `json:"armed-state"`
-	Group    word    `json:"group"`
-	Failback *number `json:"failback"`
+	Type     string     `json:"type"`
+	ID       string     `json:"sid"`
+	Node     word       `json:"node"`
+	Status   string     `json:"status"`
+	State    string     `json:"state"`     // for people
+	CRMState string     `json:"crm_state"` // empty: HA has not taken it up yet
+	Wanted   string     `json:"request_state"`
+	Armed    string     `json:"armed-state"`
+	Group    word       `json:"group"`
+	Failback *strictInt `json:"failback"`
 
 	AutoRebalance *number `json:"auto-rebalance"`
 }
@@ -62,12 +65,13 @@ func (s *service) isMoving() bool { return s.CRMState == "migrate" || s.CRMState
 
 func (s *service) mayHoldWatchdog() bool {
 	isIdle := strings.Contains(s.Status, "(idle,") || strings.Contains(s.Status, "watchdog standby")
-	return (s.Type == "lrm" || s.Type == "master") && !isIdle
+	isManager := !slices.Contains([]string{"quorum", "fencing", "service"}, s.Type) // "lrm", "master", or not known
+	return isManager && !isIdle
 }
 
 // mayFence reports whether HA may reset a node that loses the quorum.
 func (c *cluster) mayFence() bool {
-	hasActiveNode := slices.ContainsFunc(c.ha.activeNodes, func(node string) bool { return c.online[node] })
+	hasActiveNode := slices.ContainsFunc(c.ha.activeNodes, func(node string) bool { return c.online[node] || node == "" })
 	return !c.ha.hasReleasedWatchdogs && (len(c.ha.services) > 0 || hasActiveNode)
 }
 
@@ -76,7 +80,7 @@ type haRule struct {
 	Type      string                     `json:"type"`
 	Resources string                     `json:"resources"`
 	Nodes     word                       `json:"nodes"` // such as "pve1:2,pve2"; a higher number is preferred
-	Strict    number                     `json:"strict"`
+	Strict    strictInt                  `json:"strict"`
 	Affinity  string                     `json:"affinity"`
 	Disable   number                     `json:"disable"`
 	Errors    map[string]json.RawMessage `json:"errors"` // HA ignores a rule that has some
@@ -84,6 +88,10 @@ type haRule struct {
 }
 
 func (r *haRule) covers(id string) bool { return slices.Contains(strings.Split(r.Resources, ","), id) }
+
+func (r *haRule) isKnownType() bool {
+	return r.Type == "node-affinity" || r.Type == "resource-affinity"
+}
 
 func (r *haRule) describe() string {
 	if r.isGroup {
@@ -94,10 +102,10 @@ func (r *haRule) describe() string {
 
 // haGroup is what version 8 has in place of a node affinity rule.
 type haGroup struct {
-	Name       word   `json:"group"`
-	Nodes      word   `json:"nodes"`
-	Restricted number `json:"restricted"`
-	NoFailback number `json:"nofailback"`
+	Name       word      `json:"group"`
+	Nodes      word      `json:"nodes"`
+	Restricted strictInt `json:"restricted"`
+	NoFailback number    `json:"nofailback"`
 }
 
 // convertGroups turns groups into node affinity rules, as the upgrade to version 9 does.
@@ -126,7 +134,7 @@ func (ha *highAvailability) noteGroups(groups []haGroup) {
 		ha.noteName(g.Name)
 		for id, s := range ha.services {
 			if s.Group == g.Name && g.NoFailback != 0 {
-				s.Failback = new(number)
+				s.Failback = new(strictInt)
 				ha.services[id] = s
 			}
 		}
@@ -185,7 +193,10 @@ func (ha *highAvailability) failsBack(s *service, from, to string) bool {
 }
 
 // closedMode finds the mode of a node's resource manager, which is only in the text of its status.
-var closedMode = regexp.MustCompile(`\((maintenance|shutdown|restart) mode`)
+var closedMode = regexp.MustCompile(`\(([\w-]+) mode`)
+
+// disarmMode is that of all nodes while HA is disarmed. It closes none.
+const disarmMode = "disarm"
 
 // whyClosed returns why HA sends nothing to a node, or "".
 func (ha *highAvailability) whyClosed(node string) string {
@@ -224,30 +235,44 @@ func (s *service) isSettled(isRunning bool) bool {
 
 func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 	ha := highAvailability{closed: map[string]string{}, services: map[string]service{}}
-	status, err := getFromAPI[[]service](ctx, m, "/cluster/ha/status/current")
+	status, err := getList[service](ctx, m, "/cluster/ha/status/current")
 	for _, s := range status {
 		if s.mayHoldWatchdog() {
 			ha.activeNodes = append(ha.activeNodes, string(s.Node))
 		}
 		switch {
 		case s.Type == "lrm":
-			if mode := closedMode.FindStringSubmatch(s.Status); mode != nil {
+			if mode := closedMode.FindStringSubmatch(s.Status); mode != nil && mode[1] != disarmMode {
 				ha.closed[string(s.Node)] = mode[1]
 				m.closedAt.Store(string(s.Node), time.Now())
 			}
 		case s.Type == "master":
 			ha.hasMaster = strings.Contains(s.Status, "(active,")
 		case s.Type == "fencing":
-			ha.reportsFencing = true
-			ha.isDisarmed = strings.HasPrefix(s.Armed, "disarm")
-			ha.hasReleasedWatchdogs = s.Armed == "disarmed"
-		case s.Type == "service" && s.Wanted != "ignored" && s.State != "ignore" && s.State != "ignored":
+			ha.noteFencing(s.Armed)
+		case s.ID != "" && s.Wanted != "ignored" && s.State != "ignore" && s.State != "ignored":
 			ha.services[s.ID] = s
-		case s.Type == "service":
+		case s.ID != "":
 			ha.ignored = append(ha.ignored, s.ID)
+		case s.Type == "service":
+			return ha, errors.New("HA's status is not understood: it has a resource without an ID")
 		}
 	}
 	return ha, err
+}
+
+func (ha *highAvailability) noteFencing(armedState string) {
+	ha.reportsFencing = true
+
+	switch armedState {
+	case "armed", "standby":
+	case "disarming":
+		ha.isDisarmed = true
+	case "disarmed":
+		ha.isDisarmed, ha.hasReleasedWatchdogs = true, true
+	default:
+		ha.unknownState = fmt.Sprintf("HA's fencing state %.40q, which headroom does not know", armedState)
+	}
 }
 
 func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
@@ -255,18 +280,21 @@ func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
 	if err != nil || len(ha.services) == 0 {
 		return ha, err
 	}
-	rules, err := getFromAPI[[]haRule](ctx, m, "/cluster/ha/rules")
+	rules, err := getList[haRule](ctx, m, "/cluster/ha/rules")
 	if ha.lacksRules = rest.StatusOf(err) == http.StatusNotImplemented; ha.lacksRules {
-		groups, err := getFromAPI[[]haGroup](ctx, m, "/cluster/ha/groups")
+		groups, err := getList[haGroup](ctx, m, "/cluster/ha/groups")
 		ha.convertGroups(groups)
 		return ha, err
 	}
 	ha.setRules(rules)
+	if i := slices.IndexFunc(ha.rules, func(r haRule) bool { return r.Resources == "" && !r.isKnownType() }); i >= 0 {
+		ha.unknownState = ha.rules[i].describe() + ", of which headroom cannot tell the guests"
+	}
 	if err != nil || !ha.awaitsConversion() {
 		return ha, err
 	}
 
-	groups, err := getFromAPI[[]haGroup](ctx, m, "/cluster/ha/groups")
+	groups, err := getList[haGroup](ctx, m, "/cluster/ha/groups")
 	if err != nil && strings.Contains(err.Error(), "migrated to rules") {
 		return ha, nil // a resource names a group that no longer exists
 	}
@@ -284,6 +312,9 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 	if !s.isSettled(dom.State != platform.ShutOff) {
 		dom.AddBlocker(blocker.New(blocker.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued")))
 	}
+	if c.ha.unknownState != "" {
+		dom.AddBlocker(blocker.New(blocker.Job, c.ha.unknownState))
+	}
 	for _, r := range c.ha.rules {
 		members := strings.Split(r.Resources, ",")
 		if !slices.Contains(members, id) {
@@ -296,7 +327,7 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 				node, _, _ := strings.Cut(entry, ":")
 				refuseNode(dom, node, place+" keeps it away from "+node)
 			}
-		case r.Type == "node-affinity":
+		case r.Type == "node-affinity" && cmp.Or(r.Affinity, "positive") == "positive":
 			written[place] = c.applyNodeAffinity(dom, &s, &r)
 		case r.Type == "resource-affinity" && r.Affinity == "negative":
 			written[place] = []api.Rule{{Kind: "anti-affinity", Value: "group:ha-" + string(r.Name)}}

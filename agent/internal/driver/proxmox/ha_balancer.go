@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/hamodel"
 	"headroom/internal/shell"
 	"headroom/planner"
 )
@@ -19,8 +21,12 @@ import (
 
 // isRebalancing reports whether HA moves guests by load. With the scheduler "basic" the option has no effect.
 func (o options) isRebalancing() bool {
-	value, scheduler := findOption(o.CRS, "ha-auto-rebalance"), findOption(o.CRS, "ha")
-	return (value == "1" || value == "true") && (scheduler == "static" || scheduler == "dynamic")
+	isOff := slices.Contains([]string{"", "0", "false"}, findOption(o.CRS, "ha-auto-rebalance"))
+	return !isOff && o.findScheduler() != hamodel.Basic
+}
+
+func (o options) findScheduler() hamodel.Scheduler {
+	return cmp.Or(hamodel.Scheduler(findOption(o.CRS, "ha")), hamodel.Basic)
 }
 
 // allowsRebalancing is true unless the resource's box "Auto-Rebalance" is cleared. Older releases lack the flag.

@@ -68,6 +68,8 @@ func (m *Manager) checkNodeAndHA(ctx context.Context, reference, node, haState s
 		return c, fmt.Errorf("%.80s is no node of this cluster that is online", node)
 	case c.ha.whyClosed(node) != "":
 		return c, errors.New(c.ha.whyClosed(node))
+	case isUnderHA && c.ha.unknownState != "":
+		return c, errors.New("the guest waits because of " + c.ha.unknownState)
 	case isUnderHA && !c.ha.hasMaster:
 		return c, errors.New("HA has no active master, and would move the VM at some later time")
 	case isUnderHA && s.CRMState != haState:
@@ -87,7 +89,7 @@ func (p *precondition) checkNode(node string) error {
 		return errors.New(describePartner(p.Partners[0]))
 	case len(blocking) > 0:
 		return fmt.Errorf("HA does not let it run on %s, by the %s of %s", node, blocking[0].Cause, blocking[0].ID)
-	case p.Allowed != nil && !slices.Contains(p.Allowed, word(node)):
+	case p.describeLacks(node) != "", p.Allowed != nil && !slices.Contains(p.Allowed, word(node)):
 		return errors.New(cmp.Or(p.describeLacks(node), "Proxmox VE does not allow "+node))
 	}
 	return nil

@@ -29,6 +29,11 @@ func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
 		"resources": `[{"vmid":100,"node":"a","status":"running"}]`,
 		"current":   `{"vmid":100,"pid":7,"qmpstatus":"running"}`,
 		"migrate":   `{"running":1,"allowed_nodes":["b","c"]}`,
+		"groups":    `[]`,
+		"ha":        `[]`,
+		"nodes":     `[]`,
+		"rules":     `[]`,
+		"tasks":     `[]`,
 	}
 	name := path.Base(r.URL.Path)
 	if strings.Contains(r.URL.Path, "/ha/status/") {

@@ -11,16 +11,16 @@ import (
 
 // replicationJob is the status of a job, which only the node of its guest has.
 type replicationJob struct {
-	ID         word   `json:"id"`
-	Guest      word   `json:"guest"`
-	Target     word   `json:"target"`
-	IsDisabled number `json:"disable"`
-	Remove     word   `json:"remove_job"`
-	LastSync   number `json:"last_sync"`
-	NextSync   number `json:"next_sync"`
-	Failures   number `json:"fail_count"`
-	Error      word   `json:"error"`
-	PID        number `json:"pid"` // while it runs
+	ID         word      `json:"id"`
+	Guest      word      `json:"guest"`
+	Target     word      `json:"target"`
+	IsDisabled strictInt `json:"disable"`
+	Remove     word      `json:"remove_job"`
+	LastSync   number    `json:"last_sync"`
+	NextSync   number    `json:"next_sync"`
+	Failures   strictInt `json:"fail_count"`
+	Error      word      `json:"error"`
+	PID        number    `json:"pid"` // while it runs
 }
 
 const (
@@ -41,6 +41,8 @@ func (j *replicationJob) findState() safety.ReplicaState {
 		return safety.ReplicaFailing
 	case j.Failures > 0:
 		return safety.ReplicaInterrupted
+	case j.Error != "": // its failures are not counted
+		return safety.ReplicaFailing
 	case j.LastSync == 0:
 		return safety.ReplicaPending
 	case j.NextSync > 0 && time.Since(j.NextSync.asTime()) > safety.MaxReplicaLag:

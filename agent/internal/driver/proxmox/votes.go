@@ -30,8 +30,8 @@ type voters struct {
 }
 
 type votingNode struct {
-	Name  word    `json:"node"`
-	Votes *number `json:"quorum_votes"` // nil: one
+	Name  word       `json:"node"`
+	Votes *strictInt `json:"quorum_votes"` // nil: one
 }
 
 // quorumDevice is the status of the QDevice. The API returns an empty one unless corosync-qdevice runs on this node.
@@ -62,15 +62,19 @@ func parseStoppedDevice(config []byte) (device quorumDevice) {
 }
 
 func (m *Manager) readVoters(ctx context.Context) (voters, error) {
-	nodes, err := getFromAPI[[]votingNode](ctx, m, "/cluster/config/nodes")
+	nodes, err := getList[votingNode](ctx, m, "/cluster/config/nodes")
 	if err != nil {
 		return voters{}, fmt.Errorf("read the votes of the nodes: %w", err)
 	}
-	device, _ := getFromAPI[quorumDevice](ctx, m, "/cluster/config/qdevice") // one that cannot be read casts no vote
+	device, errDevice := getFromAPI[quorumDevice](ctx, m, "/cluster/config/qdevice") // one that cannot be read casts no vote
 	if device != (quorumDevice{}) || m.isRemote() {
 		return voters{nodes: nodes, device: device}, nil
 	}
-	config, _ := os.ReadFile(filepath.Join(m.root, corosyncFile)) // without it, the API's answer stands
+
+	config, errConfig := os.ReadFile(filepath.Join(m.root, corosyncFile)) // without it, the API's answer stands
+	if errDevice != nil && errConfig != nil {
+		return voters{}, fmt.Errorf("find out whether the cluster has a QDevice: %w", errDevice)
+	}
 	return voters{nodes: nodes, device: parseStoppedDevice(config), hasTwoNode: twoNodeOption.Match(config)}, nil
 }
 

@@ -65,8 +65,12 @@ func (j *Judge) JudgeReboot(ctx context.Context, refreshView func() bool) api.Sh
 	tasks := j.listTasks(ctx) // before the guests, because a task may start one as it ends
 	isConfirmed := refreshView()
 	votes := j.judgeQuorum(ctx, isConfirmed)
+	effect := rebootEffect{
+		losesQuorum:      len(votes) > 0,
+		stopsCephDaemons: len(verdict.CephDaemons) > 0 || j.recallServers().hasCeph(),
+	}
 
-	obstacles := slices.Concat(j.judgeGuests(isConfirmed), tasks.listObstacles(len(votes) > 0), j.judgeBalancer(), votes, verdict.Obstacles)
+	obstacles := slices.Concat(j.judgeGuests(isConfirmed), tasks.listObstacles(effect), j.judgeBalancer(), votes, verdict.Obstacles)
 	verdict.Obstacles = append([]api.ShutdownObstacle{}, obstacles...)
 	return verdict
 }

@@ -1,7 +1,9 @@
 package shutdown
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -62,7 +64,8 @@ func (h *mockHost) ReadStatus(context.Context) (status cephstate.Status, _ error
 	if !h.lacksManager {
 		status.Manager.IsAvailable = true
 	}
-	return status, h.cephErr
+	err := json.Unmarshal([]byte(`{"pgs_by_state": [{"state_name": "active+clean", "count": 1}]}`), &status.Groups)
+	return status, cmp.Or(h.cephErr, err)
 }
 
 // CheckStop approves of anything, as Ceph 20.2.4 may.
@@ -92,6 +95,8 @@ var container = []platform.OtherGuest{{Name: "dns", Kind: platform.GuestContaine
 
 var remoteTask = []driver.Task{{ID: "1", NeedsOnlyQuorum: true}}
 
+var cephRestart = []driver.Task{{ID: "1", NeedsOnlyQuorum: true, AffectsCeph: true}}
+
 var verdicts = map[string]struct {
 	change   func(*mockHost)
 	reboot   string
@@ -120,6 +125,9 @@ var verdicts = map[string]struct {
 	"no list of processes": {func(h *mockHost) { h.scanErr = errors.New("denied") }, "storage unknown", false},
 	"a client of Ceph":     {func(h *mockHost) { h.cephErr = cephstate.ErrNoAnswer }, "", true},
 	"healthy Ceph":         {func(h *mockHost) { h.runCeph() }, "", false},
+	"Ceph is restarted":    {func(h *mockHost) { h.runCeph().tasks.tasks = cephRestart }, "guests harmful", false},
+	"a client meanwhile":   {func(h *mockHost) { h.tasks.tasks = cephRestart }, "", true},
+	"Ceph and other work":  {func(h *mockHost) { h.runCeph().tasks.tasks = remoteTask }, "", false},
 	"no manager":           {func(h *mockHost) { h.runCeph().lacksManager = true }, "storage harmful", false},
 	"unreachable Ceph":     {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAnswer }, "storage harmful", false},
 	"no key":               {func(h *mockHost) { h.runCeph().cephErr = cephstate.ErrNoAccess }, "storage unknown", false},

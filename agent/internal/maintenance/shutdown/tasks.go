@@ -29,7 +29,10 @@ func (j *Judge) listTasks(ctx context.Context) (list taskList) {
 	return list
 }
 
-func (l taskList) listObstacles(losesQuorum bool) (obstacles []api.ShutdownObstacle) {
+// rebootEffect is what a reboot means for the tasks of other hosts.
+type rebootEffect struct{ losesQuorum, stopsCephDaemons bool }
+
+func (l taskList) listObstacles(effect rebootEffect) (obstacles []api.ShutdownObstacle) {
 	add := func(id, text, remedy string) {
 		obstacles = append(obstacles, api.ShutdownObstacle{
 			ID: finding.NewID(reboot.Task, id), Cause: api.NeededByGuests, Risk: api.ShutdownHarmful, Text: text, Remedy: remedy,
@@ -41,9 +44,12 @@ func (l taskList) listObstacles(losesQuorum bool) (obstacles []api.ShutdownObsta
 	}
 	const remedy = "wait until it has ended, or stop it"
 	for _, task := range l.tasks {
-		if !task.NeedsOnlyQuorum {
+		switch {
+		case !task.NeedsOnlyQuorum:
 			add(task.ID, cleanText(task.Text)+" is running", remedy)
-		} else if losesQuorum {
+		case task.AffectsCeph && effect.stopsCephDaemons:
+			add(task.ID, cleanText(task.Text)+" is running, and relies on this host's Ceph daemons", remedy)
+		case effect.losesQuorum:
 			add(task.ID, cleanText(task.Text)+" is running, and needs the quorum", remedy)
 		}
 	}
@@ -52,7 +58,7 @@ func (l taskList) listObstacles(losesQuorum bool) (obstacles []api.ShutdownObsta
 
 // DescribeTask names a task that a power-off would abort now; empty: there is none.
 func (j *Judge) DescribeTask(ctx context.Context) string {
-	obstacles := j.listTasks(ctx).listObstacles(false)
+	obstacles := j.listTasks(ctx).listObstacles(rebootEffect{})
 	if len(obstacles) == 0 {
 		return ""
 	}
