@@ -133,6 +133,13 @@ func Change(m *platform.Metadata, change api.RuleChange) error {
 		list = append(list, r)
 	}
 	storeRules(m, list)
+
+	// A removal is always allowed, also if too much remains.
+	excess, err := m.CountExcessBytes()
+	if err == nil && excess > 0 && len(change.Add) > 0 {
+		return fmt.Errorf("%w: the VM's metadata would be %d bytes too long: remove some rules, or give its VMs one group instead of listing their names",
+			api.ErrInvalid, excess)
+	}
 	if _, err := m.Encode(); err != nil {
 		return fmt.Errorf("%w: they would not be read back as given: give at most 256 plain names of a kind, one for each rule", api.ErrInvalid)
 	}
