@@ -36,6 +36,8 @@ type damagedJournal struct {
 }
 
 func (damagedJournal) Put(string, []byte) error              { return errJournalDamaged }
+func (damagedJournal) PutUrgent(string, []byte) error        { return errJournalDamaged }
+func (damagedJournal) CheckSpace() error                     { return nil }
 func (damagedJournal) Delete(string) error                   { return errJournalDamaged }
 func (damagedJournal) Each(func(string, []byte) error) error { return nil }
 

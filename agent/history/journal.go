@@ -21,9 +21,10 @@ type Journal struct {
 	mu             sync.Mutex // one change at a time; guards what follows
 	checkpoint     checkpoint
 	checkpointFile *os.File // nil until there is space for it
+	logUse         logUse
 }
 
-// journalOptions keep enough space free for the record that ends a migration.
+// journalOptions keep enough space free for a new log, and for the table that replaces the old one.
 var journalOptions = databaseOptions{memTable: 1 << 20, sync: true, minFree: 8 << 20}
 
 // OpenJournal opens or creates the journal in dir. If the journal is damaged, the error wraps
@@ -76,12 +77,24 @@ func (j *Journal) openCheckpointFile() (err error) {
 // Put sets the value of key. The key has 1 to 512 bytes, the value at most 64 KiB. After
 // ErrDiskFull the journal is unchanged.
 func (j *Journal) Put(key string, value []byte) error {
+	return j.put(key, value, j.update)
+}
+
+func (j *Journal) put(key string, value []byte, update func(change) error) error {
 	if len(key) == 0 || len(key) > maxName || len(value) > maxJournalValue {
 		return fmt.Errorf("journal put %.64q of %d bytes: %w", key, len(value), ErrTooLarge)
 	}
-	return j.update("put", key, func(txn *badger.Txn) error {
-		return txn.Set([]byte(key), encodeFrame(frameJournal, value))
+
+	frame := encodeFrame(frameJournal, value)
+	err := update(change{
+		key:       []byte(key),
+		valueSize: len(frame),
+		apply:     func(txn *badger.Txn) error { return txn.Set([]byte(key), frame) },
 	})
+	if err != nil {
+		return fmt.Errorf("journal put %q: %w", key, err)
+	}
+	return nil
 }
 
 // Delete deletes key, if it exists.
@@ -89,40 +102,67 @@ func (j *Journal) Delete(key string) error {
 	if len(key) == 0 {
 		return nil
 	}
-	return j.update("delete", key, func(txn *badger.Txn) error { return txn.Delete([]byte(key)) })
-}
 
-func (j *Journal) update(what, key string, fn func(*badger.Txn) error) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	err := j.db.checkSpace()
-	if err == nil {
-		err = j.openCheckpointFile()
-	}
-	if err == nil {
-		// A migration must be able to end even so: the journal only takes more space than it needs.
-		if err := j.compactIfDue(); err != nil {
-			slog.Warn("the journal is not compacted", "err", err)
-		}
-		err = j.commit([]byte(key), fn)
-	}
-	if err == nil {
-		// Badger may have created a new log.
-		err = j.db.reserveBlocks()
-	}
+	err := j.update(change{
+		key:   []byte(key),
+		apply: func(txn *badger.Txn) error { return txn.Delete([]byte(key)) },
+	})
 	if err != nil {
-		return fmt.Errorf("journal %s %q: %w", what, key, err)
+		return fmt.Errorf("journal delete %q: %w", key, err)
 	}
 	return nil
 }
 
-// commit lets fn change the entry of key, and advances the checkpoint.
-func (j *Journal) commit(key []byte, fn func(*badger.Txn) error) error {
+// change sets or deletes one entry.
+type change struct {
+	key       []byte
+	valueSize int
+	apply     func(*badger.Txn) error
+}
+
+// update commits a change if the disk has space, and leaves the reserve whole.
+func (j *Journal) update(c change) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	if err := j.prepareCommit(); err != nil {
+		return err
+	}
+	if err := j.commit(c); err != nil {
+		return err
+	}
+	if err := j.restoreReserve(); err != nil {
+		slog.Warn("the journal's reserve for a full disk is not restored", "err", err)
+	}
+
+	return j.db.reserveBlocks() // Badger may have created a new log
+}
+
+// prepareCommit returns ErrDiskFull if too little space is free.
+func (j *Journal) prepareCommit() error {
+	if err := j.db.checkSpace(); err != nil {
+		return err
+	}
+	if err := j.openCheckpointFile(); err != nil {
+		return err
+	}
+
+	// A migration must be able to end even so: the journal only takes more space than it needs.
+	if err := j.compactIfDue(); err != nil {
+		slog.Warn("the journal is not compacted", "err", err)
+	}
+	return nil
+}
+
+// commit applies a change, and advances the checkpoint.
+func (j *Journal) commit(c change) error {
+	key := c.key
 	before, _, err := j.db.get(key)
 	if err != nil {
 		return err
 	}
-	commitErr := classifyError(j.db.Update(fn))
+	commitErr := classifyError(j.db.Update(c.apply))
+	j.logUse.addCommit(j.db.findCurrentLog(), len(key)+c.valueSize)
 	after, _, err := j.db.get(key) // a commit whose sync failed has changed the entry too
 	if err != nil {
 		return errors.Join(commitErr, err)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,9 +28,33 @@ type journal struct {
 	mu   sync.Mutex
 	data map[string][]byte
 	err  error
+	// isFull makes all but urgent writes fail.
+	isFull bool
+}
+
+func (j *journal) fillDisk() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.isFull = true
+}
+
+func (j *journal) CheckSpace() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.isFull {
+		return syscall.ENOSPC
+	}
+	return j.err
 }
 
 func (j *journal) Put(key string, value []byte) error {
+	if err := j.CheckSpace(); err != nil {
+		return err
+	}
+	return j.PutUrgent(key, value)
+}
+
+func (j *journal) PutUrgent(key string, value []byte) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.err != nil {

@@ -35,7 +35,8 @@ func (m *Manager) watchCopy(ctx context.Context, vm negotiate.VMID, route *Route
 			if err == nil && p.Active {
 				m.submit(task{vm: vm, progress: &p})
 			}
-			if cause := findWait(&p, err, route); cause != waitsForNothing && ctx.Err() == nil {
+			cause := m.explainWait(ctx, vm, findWait(&p, err, route))
+			if cause != waitsForNothing && ctx.Err() == nil {
 				m.submit(task{vm: vm, overdue: &overdueCopy{cause: cause, waited: m.opts.Since() - advancedAt}})
 			} else {
 				advancedAt = m.opts.Since()

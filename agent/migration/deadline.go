@@ -17,6 +17,7 @@ const (
 	waitsForNothing     waitCause = iota
 	waitsForDestination           // which starts QEMU and opens the disks
 	waitsForQEMU                  // of this host, whose monitor blocks while the switchover flushes the disks
+	waitsForExit                  // of a QEMU whose guest has powered off. It answers nothing until its mirror has caught up
 )
 
 // overdueCopy is a migration that checkProgress cannot judge, because it has no figures.
@@ -44,6 +45,19 @@ func findWait(p *hypervisor.JobProgress, err error, route *Route) waitCause {
 	return waitsForNothing
 }
 
+// explainWait tells a QEMU that exits from one that hangs. libvirt knows that without asking QEMU.
+func (m *Manager) explainWait(ctx context.Context, vm negotiate.VMID, cause waitCause) waitCause {
+	if cause != waitsForQEMU {
+		return cause
+	}
+
+	dom, _, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
+	if err == nil && dom.State == hypervisor.ShutDown {
+		return waitsForExit
+	}
+	return cause
+}
+
 // checkDeadline aborts a migration that has waited for longer than Options.NoProgress.
 func (m *Manager) checkDeadline(ctx context.Context, vm negotiate.VMID, overdue overdueCopy) error {
 	s := m.sources[vm]
@@ -54,6 +68,10 @@ func (m *Manager) checkDeadline(ctx context.Context, vm negotiate.VMID, overdue 
 	if m.opts.NoProgress <= 0 || overdue.waited < limit || s.Phase != negotiate.PhaseMigrating || s.Cancelled {
 		return nil
 	}
+	if overdue.cause == waitsForExit {
+		return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: "the VM was shut down during the copy", ByChange: true})
+	}
+
 	why := overdue.describe()
 	m.raiseAlarm(RoleSource, s.Record.To, negotiate.Alarm{VM: vm, Text: why, Until: negotiate.UntilMigrated})
 	return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: why})

@@ -3,6 +3,7 @@ package migration
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -123,4 +124,39 @@ func TestAbortDiscardsMemoryInTransit(t *testing.T) {
 			b.wantRunner("a")
 		})
 	}
+}
+
+// exitingDriver has a guest that has powered off, and a QEMU that does not answer.
+type exitingDriver struct{ hangingDriver }
+
+func (d exitingDriver) AbortJob(context.Context, string) error { return nil }
+
+func (d exitingDriver) LookupState(ctx context.Context, id string) (hypervisor.Domain, bool, error) {
+	dom, isDefined, err := d.Driver.LookupState(ctx, id)
+	select {
+	case <-d.released:
+	default:
+		dom.State = hypervisor.ShutDown
+	}
+	return dom, isDefined, err
+}
+
+func TestAPowerOffDuringAMirrorRaisesNoAlarm(t *testing.T) {
+	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+		driver := exitingDriver{hangingDriver{Driver: b.drivers["a"], released: make(chan struct{}), progressErr: hypervisor.ErrTimeout}}
+		b.kill("a")
+		b.wrap = func(*simulated.Driver) Hypervisor { return driver }
+		b.start("a")
+
+		if err := b.move("a", "b"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * b.noProgress) // virtual
+		close(driver.released)
+
+		b.wantOutcome(negotiate.OutcomeAborted, "a")
+		if !slices.ContainsFunc(b.updates, func(u Update) bool { return u.Interrupted }) {
+			t.Errorf("it counts as a failure: %+v", b.updates)
+		}
+	})
 }

@@ -70,6 +70,7 @@ func (m *Manager) updateMetadata(ctx context.Context, vm negotiate.VMID, change 
 	if !change(&dom) {
 		return nil
 	}
+	dom.Metadata.TrimMigrations()
 	if err := m.opts.Hypervisor.SetMetadata(ctx, string(vm), dom.Metadata); err != nil {
 		return fmt.Errorf("write metadata of %s: %w", vm, err)
 	}
@@ -210,6 +211,10 @@ func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route 
 	if route.HasSentMemory != nil {
 		m.memorySent.Store(e.VM, route.HasSentMemory)
 		defer m.memorySent.Delete(e.VM)
+	}
+	if len(route.Disks) > 0 && route.SynchronousWrites && e.Tuning.DiskSpeed == 0 {
+		m.synchronousMirrors.Store(e.VM, struct{}{})
+		defer m.synchronousMirrors.Delete(e.VM)
 	}
 	bandwidth := m.opts.BandwidthMiBs
 	if paced := math.Ceil(e.Tuning.LinkSpeed / (1 << 20)); paced > 0 {

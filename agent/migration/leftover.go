@@ -57,7 +57,7 @@ func (m *Manager) noteLeftoverCheck(r negotiate.SourceRecord) error {
 	if !hasMoved(r) {
 		return nil
 	}
-	return m.opts.Journal.Put(leftoverPrefix+string(r.VM), []byte("{}"))
+	return m.opts.Journal.PutUrgent(leftoverPrefix+string(r.VM), []byte("{}"))
 }
 
 func (m *Manager) forgetLeftoverCheck(vm negotiate.VMID) {

@@ -48,6 +48,10 @@ type Hypervisor interface {
 // Journal keeps the records of migrations. Put is durable when it returns.
 type Journal interface {
 	Put(key string, value []byte) error
+	// PutUrgent is Put for a migration that has begun. It uses a reserve if the disk is full.
+	PutUrgent(key string, value []byte) error
+	// CheckSpace returns an error that matches syscall.ENOSPC if Put would.
+	CheckSpace() error
 	Delete(key string) error
 	Each(fn func(key string, value []byte) error) error
 }
@@ -150,8 +154,9 @@ type Manager struct {
 	offline sync.Map      // of noteMethod
 	stopped chan struct{} // closed when Run has stopped
 
-	copyQueue  copyQueue
-	memorySent sync.Map // Route.HasSentMemory of the copies under way that have one, by VM
+	copyQueue          copyQueue
+	memorySent         sync.Map // Route.HasSentMemory of the copies under way that have one, by VM
+	synchronousMirrors sync.Map // the VMs whose writes wait for the copy of their disks
 
 	// Only the goroutine of Run uses these.
 	sources     map[negotiate.VMID]negotiate.Source
@@ -165,6 +170,7 @@ type Manager struct {
 	restoring   map[negotiate.VMID]bool                   // autostart is being switched on
 	admitted    map[negotiate.VMID]negotiate.PrepareCheck // by the tunnel, and not by the hook yet
 	copying     map[negotiate.VMID]*negotiate.Received    // see awaitsCopy; nil: nothing waits
+	spaceTimer  *time.Timer                               // of watchSpace; nil while nothing is copied
 
 	snapshot atomic.Pointer[publishedSnapshot]
 }
@@ -184,7 +190,7 @@ const (
 )
 
 // task is one thing for the goroutine of Run to do. One of source, destination, event,
-// override, cancel, autostart, progress, overdue and access is set.
+// override, cancel, diskFull, autostart, progress, overdue and access is set.
 type task struct {
 	vm          negotiate.VMID
 	source      negotiate.SourceEvent
@@ -192,6 +198,7 @@ type task struct {
 	event       *hypervisor.Event
 	override    *overrideRequest
 	cancel      *negotiate.Cancel
+	diskFull    *negotiate.Received
 	autostart   autostartTask
 	progress    *hypervisor.JobProgress
 	overdue     *overdueCopy
@@ -235,6 +242,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	for {
 		m.publishSnapshot()
+		m.watchSpace(ctx)
 		select {
 		case <-ctx.Done():
 			m.waitForCalls()
@@ -253,6 +261,9 @@ func (m *Manager) Run(ctx context.Context) error {
 func (m *Manager) waitForCalls() {
 	for _, t := range m.timers {
 		t.Stop()
+	}
+	if m.spaceTimer != nil {
+		m.spaceTimer.Stop()
 	}
 	done := make(chan struct{})
 	go func() {
@@ -312,6 +323,8 @@ func (m *Manager) Receive(from negotiate.HostID, body []byte) error {
 	switch msg.Kind {
 	case negotiate.Reserve, negotiate.Commit, negotiate.Abort, negotiate.Status:
 		t = task{vm: msg.VM, destination: ev}
+	case negotiate.DiskFull:
+		t = task{vm: msg.VM, diskFull: &ev}
 	}
 	select {
 	case m.inbox <- t:

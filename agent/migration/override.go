@@ -68,7 +68,7 @@ func (m *Manager) applyOverride(ctx context.Context, vm negotiate.VMID, r *overr
 			return err
 		}
 		if after := m.sources[vm]; after.Record.Override == before {
-			return fmt.Errorf("%w: the source is %s, and the VM is %s here", ErrNotNow, s.Phase, s.Local)
+			return newNotNowError(fmt.Sprintf("the source is %s, and the VM is %s here", s.Phase, s.Local), adviseSource(s))
 		}
 		return nil
 	}
@@ -81,9 +81,17 @@ func (m *Manager) applyOverride(ctx context.Context, vm negotiate.VMID, r *overr
 		return err
 	}
 	if after, _ := m.destination.Entry(vm); ok && after.Record.Override == e.Record.Override {
-		return fmt.Errorf("%w: the lease is %s, and the copy is %s", ErrNotNow, e.Record.State, e.Copy)
+		advice := adviseDestination(negotiate.Lease{State: e.Record.State, Copy: e.Copy})
+		return newNotNowError(fmt.Sprintf("the lease is %s, and the copy is %s", e.Record.State, e.Copy), advice)
 	}
 	return nil
+}
+
+func newNotNowError(state, advice string) error {
+	if advice == "" {
+		return fmt.Errorf("%w: %s", ErrNotNow, state)
+	}
+	return fmt.Errorf("%w: %s: %s", ErrNotNow, state, advice)
 }
 
 // OpenMigration is a migration that has not ended on this host.
@@ -113,14 +121,12 @@ func (m *Manager) listOpen() []OpenMigration {
 		if s.Busy() {
 			out = append(out, OpenMigration{VM: vm, Role: RoleSource, Peer: s.Record.To,
 				Attempt: s.Record.Attempt, State: string(s.Phase), VMState: string(s.Local),
-				Advice: sourceAdvice[s.Phase]})
+				Advice: adviseSource(s)})
 		}
 	}
 	for _, l := range m.destination.Leases() {
 		o := OpenMigration{VM: l.VM, Role: RoleDestination, Peer: l.Source, Attempt: l.Attempt, State: string(l.State), VMState: string(l.Copy)}
-		if l.Copy == negotiate.CopyPaused || l.Copy == negotiate.CopyRunning || l.State == negotiate.DestCommitted || l.State == negotiate.DestAborting {
-			o.Advice = "it waits for the source. If that host is surely off, `resume` runs the VM here; if the VM runs there, `destroy` removes the copy here"
-		}
+		o.Advice = adviseDestination(l)
 		out = append(out, o)
 	}
 	since := map[timerKey]waitingSince{}
@@ -142,14 +148,4 @@ func (m *Manager) listOpen() []OpenMigration {
 	}
 	m.waiting = since
 	return out
-}
-
-// sourceAdvice says what an operator can do while the source waits for the destination.
-var sourceAdvice = map[negotiate.Phase]string{
-	negotiate.PhaseDeciding: "it asks the destination for the state of the copy. " +
-		"If the copy surely does not run, `resume` keeps the VM here; if the copy is to be the VM, `destroy` removes the VM here",
-	negotiate.PhaseCommitting: "the VM has moved, and the destination has not confirmed it. If that host is gone permanently, " +
-		"`close` ends the migration; `resume` takes the VM back if it is still paused here",
-	negotiate.PhaseAborting: "the VM stays here, and the destination has not confirmed that it dropped the copy. " +
-		"If that host is gone permanently, `close` ends the migration",
 }

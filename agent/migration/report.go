@@ -113,12 +113,19 @@ func (m *Manager) peerOf(s side, vm negotiate.VMID) negotiate.HostID {
 	return e.Record.Source
 }
 
+func (m *Manager) nameHost(id negotiate.HostID) string {
+	if m.opts.HostName == nil {
+		return string(id)
+	}
+	return m.opts.HostName(id)
+}
+
 // raiseAlarm calls an operator. Texts of the state machines name the other host by its
 // ID, which people do not know.
 func (m *Manager) raiseAlarm(role Role, peer negotiate.HostID, alarm negotiate.Alarm) {
 	vm, text := alarm.VM, alarm.Text
-	if m.opts.HostName != nil && peer != "" {
-		text = strings.ReplaceAll(text, string(peer), m.opts.HostName(peer))
+	if peer != "" {
+		text = strings.ReplaceAll(text, string(peer), m.nameHost(peer))
 	}
 	m.opts.Logger.Error("a migration needs an operator", "vm", vm, "alarm", text)
 	m.opts.Notify(Update{VM: vm, Role: role, Peer: peer, Alarm: text, AlarmUntil: alarm.Until})

@@ -29,6 +29,8 @@ func (m *Manager) handleTask(ctx context.Context, t task) error {
 		return nil
 	case t.cancel != nil:
 		return m.applyCancel(ctx, *t.cancel)
+	case t.diskFull != nil:
+		return m.applyDiskFull(ctx, *t.diskFull)
 	case t.override != nil:
 		return m.applyOverride(ctx, t.vm, t.override)
 	case t.destination != nil:
@@ -171,7 +173,7 @@ func (m *Manager) writeRecords(effects []negotiate.Effect) error {
 			if err := m.noteLeftoverCheck(e.Record); err != nil {
 				return err
 			}
-			if err := m.opts.Journal.Put(sourcePrefix+string(e.Record.VM), b); err != nil {
+			if err := m.putSourceRecord(e.Record, b); err != nil {
 				return err
 			}
 		case negotiate.PersistDestination:
@@ -179,7 +181,7 @@ func (m *Manager) writeRecords(effects []negotiate.Effect) error {
 			if err != nil {
 				return err
 			}
-			if err := m.opts.Journal.Put(destinationPrefix+string(e.Record.VM), b); err != nil {
+			if err := m.putDestinationRecord(e.Record, b); err != nil {
 				return err
 			}
 		default:

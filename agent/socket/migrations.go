@@ -81,6 +81,8 @@ func (s *Source) Orphans() []api.Orphan {
 			Attempt: uint64(m.Attempt), State: m.State, LocalState: m.VMState, WaitsS: m.Waiting.Seconds(), Advice: m.Advice}
 		if i := slices.IndexFunc(list, func(v vms.VM) bool { return v.Domain.ID == o.VM }); i >= 0 {
 			o.Name = list[i].Domain.Name
+		} else {
+			o.Name = s.opts.Migrations.FindVMName(o.VM)
 		}
 		out = append(out, o)
 	}
@@ -119,12 +121,12 @@ func (s *Source) Override(ctx context.Context, name string, r api.OverrideReques
 	return fmt.Errorf("VM %s: %w: %w", name, api.ErrConflict, err)
 }
 
-// findOrphan returns the UUID of a VM, given by name or UUID: an orphan first, then any
+// findOrphan returns the UUID of a VM, given by name or UUID: one whose migration is open first, then any
 // VM of this host. A name that is not known is returned as it is.
 func (s *Source) findOrphan(name string) string {
-	for _, o := range s.Orphans() {
-		if o.Name == name || o.VM == name {
-			return o.VM
+	for _, open := range s.opts.Mover.Snapshot().Open {
+		if s.opts.Migrations.FindVMName(string(open.VM)) == name {
+			return string(open.VM)
 		}
 	}
 	return s.resolveVM(name)

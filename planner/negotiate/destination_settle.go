@@ -172,7 +172,7 @@ func (d Destination) handleOverride(o Override) (Destination, []Effect) {
 	case o.Action == OverrideAbort && e.Record.State == DestLeased,
 		o.Action == OverrideClose && (e.Copy == CopyNone || e.Copy == CopyUnknown):
 		d, effects = d.releaseLease(e, decision)
-	case o.Action == OverrideAbort && e.Copy != CopyRunning:
+	case o.Action == OverrideAbort && e.Copy != CopyRunning && e.Record.State != DestCommitted: // after Commit, it is the only copy
 		e.Record.State = DestAborting
 		d, e = d.nextQuery(e)
 		d, effects = d.persistEntry(e, e.newDestroyCopy(), SetTimer{TimerRetry, o.VM, d.Limits.RetryInterval})

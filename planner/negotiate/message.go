@@ -33,6 +33,9 @@ const (
 	Status      Kind = "status"       // source: what is the state of the copy?
 	StatusReply Kind = "status_reply" // destination: the copy's state, and the record's
 	Ack         Kind = "ack"          // destination: Commit or Abort is done
+	// DiskFull asks the source to cancel the copy, because the destination's journal lacks space. It is no event of the
+	// state machines. Release 0.9.0 rejects it, and completes the copy.
+	DiskFull Kind = "disk_full"
 )
 
 // RefusalKind is why a destination refuses. The kinds are fixed, because the source
@@ -171,7 +174,7 @@ func (m Message) validate() error {
 		ok = m.Lease != "" && m.TTLMS > 0
 	case Refused:
 		ok = m.Refusal != nil && m.Refusal.Kind.Valid() && m.Refusal.RetryAfterMS >= 0
-	case Commit, Status, Ack:
+	case Commit, Status, Ack, DiskFull:
 		ok = m.Lease != "" || m.Kind == Ack
 	case Abort:
 		ok = true

@@ -40,16 +40,25 @@ func (s Source) queryLocal() (Source, []Effect) {
 
 // repeatQueries asks both hosts again, because the VM may have changed on either.
 func (s Source) repeatQueries(at Moment) (Source, []Effect) {
+	alarm := s.newUndecidedAlarm()
 	s.Tries++
 	s.Local, s.Remote = LocalUnknown, CopyUnknown
 	s, effects := s.queryLocal()
 	effects = append(effects, s.newTimer(TimerAsk, max(s.Timing.PollInterval, s.Timing.resendDelay(s.Tries, at.Random))))
 	if s.Tries == undecidedAlarmTries {
-		effects = append(effects, Alarm{VM: s.Record.VM, Until: UntilSettled, Text: fmt.Sprintf(
-			"the migration to %s has failed, and it is not known yet on which host the VM is: it may be paused until libvirt here and "+
-				"the agent there answer. If %s is gone permanently, decide with `headroom orphans`", s.Record.To, s.Record.To)})
+		effects = append(effects, alarm)
 	}
 	return s, effects
+}
+
+// newUndecidedAlarm describes a migration that has stayed in PhaseDeciding.
+func (s Source) newUndecidedAlarm() Alarm {
+	text := "the migration to %[1]s has failed, and it is not known yet on which host the VM is: it may be paused until libvirt here and " +
+		"the agent there answer. If %[1]s is gone permanently, decide with `headroom orphans`"
+	if s.Local == LocalMigrated && !s.Record.Offline {
+		text = "the VM has left this host, and its only copy may be paused at %[1]s until both agents have recorded that. See `headroom orphans`"
+	}
+	return Alarm{VM: s.Record.VM, Until: UntilSettled, Text: fmt.Sprintf(text, s.Record.To)}
 }
 
 // undecidedAlarmTries is the number of unanswered rounds after which an operator is

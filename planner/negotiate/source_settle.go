@@ -148,6 +148,20 @@ func (s Source) handleAbortRefused(r Refusal) (Source, []Effect) {
 	return s.queryLocal()
 }
 
+// CanKeepVM reports whether an operator may still decide that the VM stays here. That destroys the copy at the
+// destination, so this host must be known to have the VM.
+func (s Source) CanKeepVM() bool {
+	switch {
+	case s.Phase != PhaseDeciding && s.Phase != PhaseCommitting:
+		return false
+	case s.Record.Offline: // the journal has its definition
+		return true
+	case s.Local == LocalGone: // a VM that has died here starts from its disk, unless it was given up for the copy
+		return s.Phase == PhaseDeciding && !s.Record.Discard
+	}
+	return s.Local == LocalRunning || s.Local == LocalPaused
+}
+
 // handleOverride carries out an operator's decision: the record comes first, and a VM
 // that runs here is never destroyed.
 func (s Source) handleOverride(e Override) (Source, []Effect) {
@@ -167,7 +181,7 @@ func (s Source) handleOverride(e Override) (Source, []Effect) {
 	case e.Action == OverrideCommit && s.Phase == PhaseDeciding && s.Local == LocalPaused && s.StampWithdrawn:
 		next.Remote = CopyPaused
 		next, effects = next.decideWithCopy()
-	case e.Action == OverrideAbort && (s.Phase == PhaseDeciding || s.Phase == PhaseCommitting):
+	case e.Action == OverrideAbort && s.CanKeepVM():
 		next, effects = next.enterAborting(decision)
 	case e.Action == OverrideClose && s.Phase == PhaseCommitting,
 		e.Action == OverrideClose && s.Phase == PhaseAborting && !s.Record.Resume:

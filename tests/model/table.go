@@ -90,7 +90,7 @@ var Protocol = []Rule{
 	{"destination", "released", "copy_incoming|copy_paused", "released", []string{"destroy_copy"}, false},
 	{"destination", "leased", "override_abort|override_close", "released", []string{"record released"}, true},
 	{"destination", "incoming|committed|aborting", "override_close", "released", []string{"record released"}, true},
-	{"destination", "incoming|committed|aborting", "override_abort", "aborting", []string{"record aborting", "destroy_copy"}, true},
+	{"destination", "incoming|aborting", "override_abort", "aborting", []string{"record aborting", "destroy_copy"}, true},
 }
 
 // listContains reports whether a list with separators "|" contains a word.

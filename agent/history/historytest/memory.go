@@ -40,6 +40,16 @@ func (j *Journal) Put(key string, value []byte) error {
 	return nil
 }
 
+// PutUrgent is Put. This journal has no reserve.
+func (j *Journal) PutUrgent(key string, value []byte) error { return j.Put(key, value) }
+
+// CheckSpace returns the error of Fail.
+func (j *Journal) CheckSpace() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.err
+}
+
 // Delete removes key.
 func (j *Journal) Delete(key string) error {
 	j.mu.Lock()

@@ -97,4 +97,6 @@ func (discarded) Err() error                                                    
 func (discarded) Run(context.Context)                                              {}
 func (discarded) Put(string, []byte) error                                         { return nil }
 func (discarded) Delete(string) error                                              { return nil }
+func (discarded) PutUrgent(string, []byte) error                                   { return nil }
+func (discarded) CheckSpace() error                                                { return nil }
 func (discarded) Each(func(string, []byte) error) error                            { return nil }
