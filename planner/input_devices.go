@@ -64,4 +64,6 @@ type Claim struct {
 type File struct {
 	Path string `json:"path"`
 	Size int64  `json:"size"`
+	// VirtualSize is that of a qcow2 image, and otherwise 0.
+	VirtualSize int64 `json:"virtual_size,omitempty"`
 }

@@ -14,6 +14,7 @@ import (
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/safety"
+	"headroom/agent/internal/support/imagefile"
 )
 
 // Limits of a Hardware. libvirt describes a processor in some kilobytes.
@@ -60,9 +61,10 @@ func readHardware(d *Domain, x *libvirtxml.Domain) {
 // readFileSizes sets the sizes of the files that readHardware has found. If a file cannot be
 // read, the destination says what is missing.
 func (d *Libvirt) readFileSizes(ctx context.Context, dom *Domain) {
-	for i := range dom.Hardware.Files {
-		f := &dom.Hardware.Files[i]
-		f.Size, _ = d.fileSize(ctx, f.Path)
+	for i, file := range dom.Hardware.Files {
+		if measured, err := d.measureStartFile(ctx, file.Path); err == nil {
+			dom.Hardware.Files[i] = measured
+		}
 	}
 }
 
@@ -75,6 +77,42 @@ func (d *Libvirt) fileSize(ctx context.Context, path string) (int64, error) {
 		}
 		return info.Size(), nil
 	})
+}
+
+// measureStartFile is fileSize for the firmware and the like. Another host may name the path, so only a regular file is opened.
+func (d *Libvirt) measureStartFile(ctx context.Context, path string) (File, error) {
+	return lookAtStorage(ctx, d, &Disk{Source: path}, func() (File, error) {
+		info, err := os.Stat(path)
+		if err != nil {
+			return File{}, err
+		}
+
+		file := File{Path: path, Size: info.Size()}
+		if info.Mode().IsRegular() && info.Size() > 0 {
+			file.VirtualSize = readVirtualSize(path)
+		}
+		return file, nil
+	})
+}
+
+// readVirtualSize returns 0 unless a file is a qcow2 image that can be read.
+func readVirtualSize(path string) int64 {
+	file, err := imagefile.Open(path)
+	if err != nil {
+		return 0
+	}
+	defer file.Close()
+
+	header, _ := file.ReadQcow2() // its size is 0 unless it is valid
+	return header.Size
+}
+
+// hasSameSize compares what QEMU needs: of a sparse image of the firmware, only the size of the flash.
+func hasSameSize(source, here File) bool {
+	if source.VirtualSize > 0 && here.VirtualSize > 0 {
+		return source.VirtualSize == here.VirtualSize
+	}
+	return source.Size == here.Size
 }
 
 // describeCPU returns the model and the features of a processor as XML.
@@ -142,13 +180,13 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 	}
 	out := d.compareClaims(ctx, &h)
 	for _, f := range h.Files {
-		size, err := d.fileSize(ctx, f.Path)
+		here, err := d.measureStartFile(ctx, f.Path)
 		switch {
 		case errors.Is(err, errStorageHangs):
 			out = append(out, fmt.Sprintf("it was started with the file %s: %v", f.Path, err))
 		case err != nil:
 			out = append(out, fmt.Sprintf("it was started with the file %s, which this host does not have: install the same package, or copy the file", f.Path))
-		case size != f.Size:
+		case !hasSameSize(f, here):
 			out = append(out, fmt.Sprintf("it was started with the file %s, which has another size here: install the same version of its package", f.Path))
 		case len(h.Claims) == 0 && !storage.IsWithin(f.Path, "/usr/share") && !storage.IsWithin(f.Path, d.o.SharedPaths...):
 			// An agent of the first release makes no claims. The tunnel would refuse the file.

@@ -3,11 +3,13 @@ package hypervisor
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/internal/safety"
 )
 
 // infoMaxAge is how long the driver uses what libvirt said about the host.
@@ -49,6 +51,7 @@ func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 	if err != nil {
 		return HostInfo{}, err
 	}
+	h.Processor = identifyProcessor(&h, safety.ReadProcessor())
 	node, err := c.GetNodeInfo()
 	if err != nil {
 		return HostInfo{}, err
@@ -61,6 +64,15 @@ func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 	links, err := readLinks()
 	h.Networks = listLinkNames(links)
 	return h, err
+}
+
+// identifyProcessor takes an arm64 processor from the kernel. libvirt has no signature for it, and names only a few
+// models, so that all others would count as equal.
+func identifyProcessor(h *HostInfo, own safety.Processor) string {
+	if h.Processor == "" && strings.HasPrefix(h.CPUModel, "aarch64/") {
+		return own.Model
+	}
+	return h.Processor
 }
 
 // listOptional returns what a driver of libvirt lists that the host need not have.
