@@ -225,6 +225,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 	isOffline := !dom.State.Live() && depth == inspectAll
 	if depth == inspectAll || dom.State.Live() && !isInTransition(&dom) {
 		d.checkState(ctx, &dom)
+		checkRoomForToken(&dom)
 	}
 	if isOffline {
 		d.inspectShutOff(ctx, &dom)

@@ -3,8 +3,10 @@ package hypervisor
 import (
 	"context"
 
+	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/internal/shell"
 )
 
@@ -19,6 +21,31 @@ func (d *Libvirt) checkState(ctx context.Context, dom *Domain) {
 	}
 	if err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); err != nil {
 		dom.BlockMigration(err.Error())
+	}
+
+	if dom.State.Live() && dom.Hardware.Type == emulatedType {
+		safety.CheckEmulation(dom, d.inspectEmulation(dom))
+	}
+}
+
+// inspectEmulation asks the process and its log, because QEMU may have been upgraded since the VM started. Once that log
+// is rotated, the machine type remains as a lower bound.
+func (d *Libvirt) inspectEmulation(dom *Domain) safety.Emulation {
+	emulation := safety.Emulation{
+		QEMU:      safety.ParseMachineVersion(dom.MachineType),
+		MemoryKiB: d.pids.ReadMemoryKiB(dom.PID),
+	}
+	if emulation.LosesWrites() {
+		emulation.QEMU = safety.ParseVersion(qemu.FindStartedVersion(d.o.LogDir, dom.Name))
+	}
+	return emulation
+}
+
+// checkRoomForToken refuses a VM whose migration would be aborted as soon as its token is written.
+func checkRoomForToken(dom *Domain) {
+	if dom.Metadata.RulesProblem == "" && !dom.Metadata.HasRoomForToken() {
+		tooLong := blocker.New(blocker.CannotMigrate, "its rules leave no room in its metadata for a migration's token")
+		dom.AddBlocker(tooLong.WithRemedy("remove some with `headroom rules remove`"))
 	}
 }
 

@@ -14,11 +14,7 @@ import (
 // emulator is the program that libvirt runs for every VM. The script moves itself to
 // the cgroup of the host's VMs and then becomes QEMU.
 //
-// It also gives each VM 8 KiB more memory than libvirt asks for. Before version 9.0, a
-// QEMU that emulates the CPU loses writes to memory during a migration if the size of
-// the memory is a multiple of 256 KiB (fixed by QEMU's commit 03bfc2188f). The guest then
-// fails some time after its migration. libvirt rounds the size to MiB, so the lab cannot
-// ask libvirt for another one.
+// It also pads the VM's memory: see PadMemory.
 //
 // Agents let no VM come in whose emulator has no "qemu" in its name.
 //
@@ -32,7 +28,13 @@ func Emulator() string { return emulator }
 
 const emulatorScript = `#!/bin/sh
 while read -r procs; do echo $$ > "$procs" || exit 1; done < ` + machineFile + ` || exit 1
-count=$#
+` + PadMemory
+
+// PadMemory is the end of a shell script that becomes QEMU, with 8 KiB more memory than libvirt asks for.
+//
+// Agents refuse to migrate a VM without KVM if its QEMU is older than 9.0 and its memory a multiple of 256 KiB, because
+// it would lose writes (see safety.Emulation). libvirt rounds the size to MiB, so a test cannot ask it for another one.
+const PadMemory = `count=$#
 for arg; do
   case $last$arg in
   -m[0-9]*) arg=$((arg * 1024 + 8))k ;;

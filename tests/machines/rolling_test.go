@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headroom/tests/checkout"
+	"headroom/tests/lab"
 	"headroom/tests/machines"
 	"headroom/tests/require"
 )
@@ -23,10 +24,13 @@ const prepareRollingHost = `set -e
 	sed -i 's/^strategy = .*/strategy = "relieve"/' /etc/headroom/headroom.toml
 	` + ignoreContention
 
+// installPaddedEmulator lets Debian 12 migrate VMs without KVM. AppArmor knows that name, and no package has it.
+const installPaddedEmulator = "cat >/usr/bin/qemu-kvm <<'END'\n#!/bin/sh\n" + lab.PadMemory + "END\nchmod 755 /usr/bin/qemu-kvm"
+
 // startRollingVM starts a VM that idles in its firmware, as those of defineVMs do. It takes a name and a disk.
 const startRollingVM = `set -e
 	echo "<domain type='qemu'><name>%[1]s</name><memory unit='MiB'>32</memory><os><type machine='pc'>hvm</type></os>
-		<devices><controller type='usb' model='none'/>%[2]s<target dev='vda' bus='virtio'/></disk></devices></domain>" | virsh define /dev/stdin
+		<devices><emulator>/usr/bin/qemu-kvm</emulator><controller type='usb' model='none'/>%[2]s<target dev='vda' bus='virtio'/></disk></devices></domain>" | virsh define /dev/stdin
 	virsh start %[1]s`
 
 const (
@@ -134,6 +138,7 @@ func prepareRollingSite(t *testing.T, g *machines.Group) rollingSite {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, m := range g.Machines() {
+		run(t, m, installPaddedEmulator)
 		run(t, m, prepareRollingHost)
 		if err := m.CopyTo(t.Context(), deb, "/root/new.deb"); err != nil {
 			t.Fatal(err)

@@ -3,6 +3,8 @@ package parity
 import (
 	"fmt"
 	"slices"
+
+	"headroom/tests/lab"
 )
 
 // ListCases returns all cases, by group.
@@ -11,6 +13,7 @@ func ListCases() []Case {
 }
 
 // packagedEmulator is for VMs whose memory must have an exact size. The lab's emulator adds 8 KiB.
+// If it is older than QEMU 9.0, headroom must refuse these VMs, and for no other reason.
 const packagedEmulator = "/usr/bin/qemu-system-x86_64"
 
 // combineCPUs returns each CPU mode with each topology. Without KVM, "maximum" stands for host-passthrough.
@@ -103,13 +106,19 @@ func formatArgument(option, value string) string {
 	return fmt.Sprintf("<qemu:commandline><qemu:arg value='%s'/><qemu:arg value='%s'/></qemu:commandline>", option, value)
 }
 
-// installKVMSpice gives a host Ubuntu's old name for QEMU, in its own mount namespace.
-const installKVMSpice = `mkdir -p /run/bin; printf '#!/bin/sh\nexec qemu-system-x86_64 "$@"\n' >/run/bin/kvm-spice; chmod +x /run/bin/kvm-spice
-	mount -t overlay overlay -o lowerdir=/run/bin:/usr/bin /usr/bin`
+// installEmulator gives the lab's emulator another name in /usr/bin, in a host's own mount namespace. Debian's kvm is
+// a link, and Ubuntu's old kvm-spice a script.
+func installEmulator(name, command string) string {
+	const script = `mkdir -p /run/bin-%[1]s; %[2]s /run/bin-%[1]s/%[1]s
+		mount -t overlay overlay -o lowerdir=/run/bin-%[1]s:/usr/bin /usr/bin`
+	return fmt.Sprintf(script, name, command+" "+lab.Emulator())
+}
+
+const removeEmulator = "umount --lazy /usr/bin"
 
 var otherCases = []Case{
-	{Name: "other-emulator-kvm", emulator: "/usr/bin/kvm"},
-	{Name: "other-emulator-kvm-spice", emulator: "/usr/bin/kvm-spice", prepare: installKVMSpice, undo: "umount --lazy /usr/bin"},
+	{Name: "other-emulator-kvm", emulator: "/usr/bin/kvm", prepare: installEmulator("kvm", "ln -sf"), undo: removeEmulator},
+	{Name: "other-emulator-kvm-spice", emulator: "/usr/bin/kvm-spice", prepare: installEmulator("kvm-spice", "cp"), undo: removeEmulator},
 	{Name: "other-capability", domain: "<qemu:capabilities><qemu:add capability='incremental-backup'/></qemu:capabilities>"},
 	{Name: "other-argument-global", domain: formatArgument("-global", "ICH9-LPC.disable_s3=1")},
 	{Name: "other-argument-smbios", domain: formatArgument("-smbios", "type=1,serial=1234")},

@@ -19,6 +19,9 @@ type Outcome struct {
 	Harm string `json:",omitzero"`
 }
 
+// losesWrites is a VirshFailure that is not tried, because these guests write too little to show it. A test in tests/e2e does.
+const losesWrites = "an emulator before QEMU 9.0 loses writes to the guest's memory"
+
 // IsMigrated reports whether headroom migrates the VM by default.
 func (o Outcome) IsMigrated() bool { return o.Refusal == "" && o.Failure == "" }
 
@@ -50,6 +53,8 @@ func (c *Case) CheckOutcome(o Outcome) error {
 	isControl := c.Group() == "control"
 
 	switch {
+	case o.VirshFailure == losesWrites:
+		return nil
 	case o.IsFaulty(), c.refusal == "" && !o.IsMigrated():
 		return errors.New(o.String())
 	case !strings.Contains(o.Refusal, c.refusal):

@@ -40,6 +40,10 @@ func (g *guest) playLeg(ctx context.Context, o *Outcome) error {
 	}
 
 	o.Refusal = joinObstacles(obstacles)
+	if g.emulator == packagedEmulator && len(obstacles) == 1 && strings.Contains(o.Refusal, "without KVM") {
+		o.VirshFailure = losesWrites
+		return nil
+	}
 	if o.Refusal == "" {
 		o.Failure, err = g.migrateWithHeadroom(ctx)
 	}

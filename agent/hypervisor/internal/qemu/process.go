@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +87,27 @@ func (t *Processes) DomainOf(pid int) string {
 		return ""
 	}
 	return string(id)
+}
+
+// memoryOption matches a size in KiB, as in "-m size=1048576k,slots=4". Without a unit, QEMU takes MiB.
+var memoryOption = regexp.MustCompile("\x00-m\x00(?:size=)?([0-9]+)(k?)[,\x00]")
+
+// ReadMemoryKiB returns the memory that a QEMU process was started with, or 0 if that is not known. A wrapper may have
+// changed what libvirt asked for.
+func (t *Processes) ReadMemoryKiB(pid int) int64 {
+	match := memoryOption.FindStringSubmatch(t.readProcFile(pid, "cmdline"))
+	if match == nil {
+		return 0
+	}
+
+	size, err := strconv.ParseInt(match[1], 10, 64)
+	switch {
+	case err != nil:
+		return 0
+	case match[2] == "":
+		return size << 10
+	}
+	return size
 }
 
 // IsColdStart reports whether a QEMU process was started without a migration, a saved state or a snapshot to load.

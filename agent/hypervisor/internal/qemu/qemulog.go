@@ -12,20 +12,40 @@ import (
 // maxLogTail is how many bytes are read from the end of a log.
 const maxLogTail = 64 << 10
 
+// startMark is in the line that libvirt writes before it starts a process.
+const startMark = ": starting up libvirt"
+
 // MigratedAway reports whether the VM's log says that its last process ended because the
 // VM had migrated to another host. If libvirtd dies in that moment, its next start shows
 // the VM as shut off for an unknown reason, as after a crash. The log, which is written
 // before, tells the difference. It returns false if the log cannot be read.
 func MigratedAway(dir, name string) bool {
+	text := readLog(dir, name)
+	return strings.LastIndex(text, ": shutting down, reason=migrated") > strings.LastIndex(text, startMark)
+}
+
+// FindStartedVersion returns a text that begins with the version of the VM's last QEMU process, such as
+// "7.2.22Debian 1:7.2+dfsg-7". It returns "" if the log does not have that start.
+func FindStartedVersion(dir, name string) string {
+	text := readLog(dir, name)
+	start := strings.LastIndex(text, startMark)
+	if start < 0 {
+		return ""
+	}
+
+	line, _, _ := strings.Cut(text[start:], "\n")
+	_, version, _ := strings.Cut(line, ", qemu version: ")
+	version, _, _ = strings.Cut(version, ", ")
+	return version
+}
+
+// readLog returns the end of a VM's log, or "" if it cannot be read.
+func readLog(dir, name string) string {
 	if !filepath.IsLocal(name) || strings.ContainsRune(name, filepath.Separator) {
-		return false
+		return ""
 	}
-	text, err := readTail(filepath.Join(dir, name+".log"))
-	if err != nil {
-		return false
-	}
-	const start, end = ": starting up libvirt", ": shutting down, reason=migrated"
-	return strings.LastIndex(text, end) > strings.LastIndex(text, start)
+	text, _ := readTail(filepath.Join(dir, name+".log"))
+	return text
 }
 
 // CheckLogs returns an error if the logs of VMs in dir cannot be read.

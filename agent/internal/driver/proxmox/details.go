@@ -52,6 +52,8 @@ type details struct {
 	// isOutdated makes Run read them again at once.
 	isOutdated bool
 	hostUse    hostUse
+	// emulation is nil unless the VM runs without KVM.
+	emulation *safety.Emulation
 	// hasHistory says that the VM's history needs nothing more of Proxmox VE.
 	hasHistory bool
 	// These are only set for a container.
@@ -120,6 +122,7 @@ func (m *Manager) onlyReads() bool {
 func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error {
 	d, err := m.fetchDetails(ctx, node, g.reference())
 	d.pid = g.PID
+	d.emulation = m.inspectEmulation(ctx, node, g.reference(), d.config)
 	d.keptFor = d.maxAge()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -224,6 +227,9 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	}
 	if d.volumes.blocker != "" {
 		dom.Block(d.volumes.blocker)
+	}
+	if d.emulation != nil {
+		safety.CheckEmulation(dom, *d.emulation)
 	}
 	dom.Networks = d.listBridges()
 	d.hostUse.addToDomain(dom, d.config)
