@@ -46,6 +46,7 @@ func checkChangesDuringCopy(site storageSite) {
 		{"shutdown", startLargeVM + awaitACPI + beginMirror + powerOff + " & sleep 1", 0, "headroom migrations --json | grep 'was shut down'"},
 	} {
 		site.runCase(c.name, func(s storageSite) {
+			s.keepStacksOnFailure()
 			s.mustRun(0, c.script+fastLink+awaitEnd+hasNoAlarm)
 			s.mustRun(c.owner, c.check)
 		})

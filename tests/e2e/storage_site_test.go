@@ -124,3 +124,21 @@ func (s storageSite) awaitMeasured(host int) {
 	s.mustRun(host, "await 'headroom vms | grep ^app'")
 	waitReady(s.t, s.c.Nodes[host].Client)
 }
+
+// keepStacksOnFailure logs where app's QEMUs wait if the case fails, before they are destroyed.
+func (s storageSite) keepStacksOnFailure() {
+	const printStacks = `set +e; qemu=$(cat /run/libvirt/qemu/app.pid) || exit 0
+		timeout 10 virsh domstate app --reason; tail -n 20 /var/log/libvirt/qemu/app.log; ss -xtnp | grep "pid=$qemu,"
+		for thread in /proc/$qemu/task/*; do echo "$thread $(cat $thread/comm) waits in $(cat $thread/wchan)"; cat $thread/stack; done
+		timeout 60 gdb -q -nx -batch -p $qemu -ex 'thread apply all backtrace'`
+
+	s.t.Cleanup(func() {
+		if !s.t.Failed() {
+			return
+		}
+		for host := range s.c.Nodes {
+			stacks, _ := s.tryScript(host, printStacks) // gdb is optional
+			s.t.Logf("QEMU on h%d:\n%s", host, stacks)
+		}
+	})
+}

@@ -127,6 +127,7 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	// QEMU stops only once the mirror has caught up, and answers nothing meanwhile. On the slow link, that would
 	// coincide with the agent's abort after migration.no_progress.
 	site.runCase("power-off during the copy", func(s storageSite) {
+		s.keepStacksOnFailure()
 		s.mustRun(0, `image app.qcow2 1 32M; define app; virsh autostart app; virsh start app; slow_link
 			migrate app h1
 			await_mirror
