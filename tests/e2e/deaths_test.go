@@ -64,9 +64,11 @@ func TestOnlyAVMThatDiesIsAProblem(t *testing.T) {
 	// Stops, restarts and migrations on purpose.
 	s.mustRun(0, startLargeVM+`await 'headroom vms | grep ^app'
 		virsh "reboot app; reset app; destroy app; start app; managedsave app; start app"
+		`+awaitACPI+powerOff+`; await 'virsh domstate app | grep off'; start app; await 'headroom vms | grep ^app'
 		slow_link; migrate app h1; await_mirror; headroom migrate app --cancel; `+awaitEnd+"migrate app h1; await_mirror")
 	s.mustRun(1, signalQEMU+"-KILL $qemu")
 	s.mustRun(0, awaitEnd+fastLink+"await 'move app h1'")
+	s.mustRun(0, "image app2.qcow2 2; define app2; move app2 h1") // it stays shut off, and so is no suspect
 	s.expectNoDeath()
 
 	// The kernel kills the largest process.
@@ -76,6 +78,10 @@ func TestOnlyAVMThatDiesIsAProblem(t *testing.T) {
 
 	s.mustRun(1, signalQEMU+"-SEGV $qemu")
 	s.expectDeath(1, "VM app crashed or was killed; migrated to this host in the hour before: app (")
+
+	// earlyoom sends SIGTERM, and QEMU exits cleanly.
+	s.mustRun(1, "start app; await 'headroom vms | grep ^app'; "+signalQEMU+"-TERM $qemu")
+	s.expectDeath(1, "VM app crashed or was killed")
 
 	node := s.c.Nodes[1]
 	if err := node.Kill(); err != nil {

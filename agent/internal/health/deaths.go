@@ -59,7 +59,7 @@ func describeDeath(death Death, now time.Time) string {
 
 	recent := slices.DeleteFunc(slices.Clone(death.Arrivals), func(a Arrival) bool { return now.Sub(a.At) > arrivalTime })
 	if len(recent) == 0 {
-		return text + "; no guest had migrated to this host in " + period
+		return text + "; no running guest had migrated to this host in " + period
 	}
 	return text + "; migrated to this host in " + period + ": " + describeArrivals(recent, now)
 }

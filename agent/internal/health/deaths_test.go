@@ -91,11 +91,11 @@ func TestDeathNamesTheArrivalsOfTheLastHour(t *testing.T) {
 		want  string
 	}{
 		{Death{Name: "db", Arrivals: []Arrival{old}},
-			"VM db crashed or was killed; no guest had migrated to this host in the hour before"},
+			"VM db crashed or was killed; no running guest had migrated to this host in the hour before"},
 		{Death{Name: "db", WasKilledForMemory: true, Arrivals: []Arrival{mail, old, web}},
 			"the kernel killed VM db for lack of memory; migrated to this host in the hour before: web (1 min earlier), mail (50 min earlier)"},
 		{Death{Name: "db", PrecedesStart: true},
-			"VM db crashed or was killed while the agent was not running; no guest had migrated to this host in the hour before the agent's start"},
+			"VM db crashed or was killed while the agent was not running; no running guest had migrated to this host in the hour before the agent's start"},
 	} {
 		if got := describeDeath(c.death, now); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)

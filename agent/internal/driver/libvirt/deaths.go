@@ -20,12 +20,14 @@ const (
 	maxRunningVMs = 4096
 )
 
-// deathWatch finds the VMs that libvirt reports as crashed after they have run here. libvirt reports the same for an
+// deathWatch finds the VMs that have crashed or were terminated after they have run here. libvirt also reports a crash for an
 // incoming migration that is aborted, and keeps that reason for as long as a VM is shut off. It is safe for concurrent use.
 type deathWatch struct {
 	report func(driver.Death)
 	log    *slog.Logger
 	exits  exits.Watcher
+	// isHostStopping is asked when a VM is terminated, as all are when the host shuts down.
+	isHostStopping func() bool
 	// running has the names of the VMs that run here. It is stored for the VMs that die while the agent is down.
 	running *journalmap.Map[planner.VMID, string]
 
@@ -39,6 +41,8 @@ type deathWatch struct {
 type vmEvidence struct {
 	eventAt, listedAt  time.Time
 	wasKilledForMemory bool
+	// endedInList is true if a list has shown that the VM has stopped, and the event with the cause has not come yet.
+	endedInList bool
 }
 
 func openDeathWatch(a driver.Agent) (*deathWatch, error) {
@@ -46,7 +50,13 @@ func openDeathWatch(a driver.Agent) (*deathWatch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read which VMs have run on this host: %w", err)
 	}
-	return &deathWatch{report: a.NoteDeath, log: a.Logger, running: running, evidence: map[planner.VMID]vmEvidence{}}, nil
+	return &deathWatch{
+		report:         a.NoteDeath,
+		log:            a.Logger,
+		isHostStopping: exits.IsHostStopping,
+		running:        running,
+		evidence:       map[planner.VMID]vmEvidence{},
+	}, nil
 }
 
 // noteEvent also finds the death of a transient VM, and of one that is restarted before the next list.
@@ -64,6 +74,9 @@ func (w *deathWatch) noteEvent(ev platform.Event) {
 		w.collectKills()
 		if ev.Detail == platform.ReasonCrashed {
 			w.reportDeath(driver.Death{VM: vm})
+		}
+		if ev.Detail == platform.DetailTerminated && !w.isHostStopping() {
+			w.reportTermination(vm, ev.Name)
 		}
 		w.endRunning(vm)
 	case ev.Kind == platform.EventSuspended && ev.Detail == platform.ReasonMigrated: // it may live on at its destination
@@ -122,6 +135,10 @@ func (w *deathWatch) noteDomain(dom *platform.Domain, askedAt time.Time) {
 		if dom.Reason == platform.ReasonCrashed {
 			w.reportDeath(driver.Death{VM: vm, PrecedesStart: !w.hasListed})
 		}
+		if _, wasRunning := w.running.Load()[vm]; wasRunning {
+			evidence.endedInList = true
+			w.evidence[vm] = evidence
+		}
 		w.endRunning(vm)
 	case dom.State == platform.Running, dom.State == platform.Blocked, dom.StaysPaused() && !dom.IsPrelaunch && !hasLease:
 		w.addRunning(vm, dom.Name)
@@ -160,6 +177,14 @@ func (w *deathWatch) endRunning(vm planner.VMID) {
 	if _, wasRunning := w.running.Load()[vm]; wasRunning {
 		w.running.Edit(func(all map[planner.VMID]string) { delete(all, vm) })
 	}
+}
+
+// reportTermination also counts a VM whose end a list has shown first. In a list, it looks like a guest's shutdown.
+func (w *deathWatch) reportTermination(vm planner.VMID, name string) {
+	if w.evidence[vm].endedInList {
+		w.addRunning(vm, name)
+	}
+	w.reportDeath(driver.Death{VM: vm})
 }
 
 // reportDeath ignores a VM that has not run here since its last death.

@@ -28,8 +28,11 @@ func restartAgent(h *watchedHost) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
+	watch.isHostStopping = func() bool { return false }
 	h.watch = watch
 }
+
+func stopHost(h *watchedHost) { h.watch.isHostStopping = func() bool { return true } }
 
 func sendEvent(kind platform.EventKind, detail string) hostStep {
 	return func(h *watchedHost) {
@@ -57,6 +60,8 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 		listsNothing = func(h *watchedHost) { h.watch.noteDomains(nil, time.Now(), false) }
 		resumes      = sendEvent(platform.EventResumed, "")
 		crashes      = sendEvent(platform.EventStopped, platform.ReasonCrashed)
+		terminates   = sendEvent(platform.EventStopped, platform.DetailTerminated)
+		listsOff     = listDomain(platform.Domain{State: platform.ShutOff, Reason: platform.ReasonShutdown}, 0)
 		panics       = sendEvent(platform.EventCrashed, "")
 		listsPanic   = listDomain(platform.Domain{State: platform.Crashed}, 0)
 		beforeStart  = []driver.Death{{VM: "1", Name: "db", PrecedesStart: true}}
@@ -80,6 +85,10 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 		"a panic with on_crash restart":    {[]hostStep{listsRunning, panics, resumes, listsRunning}, once},
 		"a panic with on_crash preserve":   {[]hostStep{listsRunning, panics, listsPanic, restartAgent, listsPanic}, once},
 		"a panic while the agent is down":  {[]hostStep{listsRunning, restartAgent, listsPanic}, beforeStart},
+		"SIGTERM":                          {[]hostStep{listsRunning, terminates, listsOff}, once},
+		"SIGTERM after the list":           {[]hostStep{listsRunning, listsOff, terminates, listsOff}, once},
+		"SIGTERM as the host stops":        {steps: []hostStep{listsRunning, stopHost, terminates, listsOff}},
+		"SIGTERM for an incoming copy":     {steps: []hostStep{listDomain(incoming, 0), listsOff, terminates}},
 		"a crash before the installation":  {steps: []hostStep{listsCrashed}},
 		"virsh destroy":                    {steps: []hostStep{listsRunning, sendEvent(platform.EventStopped, platform.ReasonShutdown), listsCrashed}},
 		"a reboot of the host":             {steps: []hostStep{listsRunning, restartAgent, listDomain(shutOff, 0), listsCrashed}},
