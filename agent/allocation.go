@@ -16,8 +16,16 @@ const adoptedMigrations = 4096
 
 func (a *Agent) openAllocation() (err error) {
 	a.allocation, err = allocation.Open(a.opts.Journal)
-	if err != nil || !a.allocation.IsNew() {
+	if err != nil {
 		return err
+	}
+
+	_, isDrained := a.commands.Draining()
+	if !isDrained {
+		a.allocation.DropInheritedShares()
+	}
+	if !a.allocation.IsNew() {
+		return nil
 	}
 
 	earlier, err := a.migrations.List(api.Query{Limit: adoptedMigrations})
@@ -25,7 +33,6 @@ func (a *Agent) openAllocation() (err error) {
 		return fmt.Errorf("read which guests headroom has migrated: %w", err)
 	}
 
-	_, isDrained := a.commands.Draining()
 	a.allocation.AdoptMigrations(earlier.Items, isDrained)
 	return nil
 }

@@ -5,9 +5,10 @@
 //
 //   - A guest that headroom has brought does not count, even after a reboot of the guest or the host.
 //   - A guest that headroom has sent away still counts, while a peer confirms that it runs.
-//   - The sum never exceeds what the host has really had. If the operator fills the memory that a migration has
-//     freed, the new guests replace those that are away.
-//   - An excess lapses once the host has fitted for peakDays, as after a failover that headroom has spread out.
+//   - The sum never exceeds the peak: the most that the operator has had on the host at once. If the operator fills
+//     the memory that a migration has freed, the new guests replace those that are away.
+//   - Only the operator raises the peak. A restart of a guest does not, and neither does an arrival.
+//   - An excess lapses once the operator's guests have fitted for peakDays, as after a failover that headroom has spread out.
 package allocation
 
 import (
@@ -15,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -29,36 +29,30 @@ const (
 	// retention is how long a guest that runs nowhere is remembered: long enough for one that runs once a month.
 	retention = 40 * 24 * time.Hour
 	maxGuests = 8192
-	// peakDays lets the operator replace guests, or shut them down for a weekend, without losing those that are away.
-	peakDays = 8
 )
-
-// day is a date in UTC, such as "2027-01-03". Days sort as text.
-type day string
-
-func dayOf(t time.Time) day { return day(t.UTC().Format(time.DateOnly)) }
 
 // migratedGuest is a guest that headroom has moved. All other guests count in full, and are not stored.
 type migratedGuest struct {
-	// Share is the part of its memory that counts for this host. It is 0 for a guest that headroom has brought.
+	// Share is the part of its memory that no other guest has replaced. It never rises, and is 0 for a guest that
+	// headroom has brought.
 	Share float64 `json:"share"`
-	// IsAway is true from the start of its migration from this host until it runs here again.
-	IsAway bool `json:"away,omitempty"`
+	// IsAway is true from the start of its migration from this host until it runs here again. HasReturned is true from then on.
+	IsAway      bool `json:"away,omitempty"`
+	HasReturned bool `json:"returned,omitempty"`
 	// Memory is the size with which it left. IsRunning is true if it was last known to run.
 	Memory    planner.MiB `json:"memory_mib,omitempty"`
 	IsRunning bool        `json:"running,omitempty"`
 	SeenOn    day         `json:"seen_on"`
 }
 
-func (g migratedGuest) isBrought() bool { return g.Share == 0 && !g.IsAway }
+func (g migratedGuest) isBrought() bool { return g.Share == 0 && !g.IsAway && !g.HasReturned }
 
 type migratedGuests map[planner.VMID]migratedGuest
 
 // Ledger is safe for concurrent use.
 type Ledger struct {
 	guests *journalmap.Map[planner.VMID, migratedGuest]
-	// peaks has the highest result of Observe on each of the last days, but no excess from a time at which the host fitted.
-	peaks *journalmap.Map[day, planner.MiB]
+	peaks  peaks
 
 	mu sync.Mutex // guards the fields below, and is held during edits of guests
 	// migratingAt has the last time at which each guest was known to migrate.
@@ -75,7 +69,7 @@ func Open(j journalmap.Journal) (*Ledger, error) {
 		return nil, fmt.Errorf("read which guests headroom has migrated: %w", err)
 	}
 
-	peaks, err := journalmap.Open[day, planner.MiB](j, "allocation/peak/")
+	peaks, err := openPeaks(j)
 	if err != nil {
 		return nil, fmt.Errorf("read how much memory the operator has allocated: %w", err)
 	}
@@ -85,7 +79,7 @@ func Open(j journalmap.Journal) (*Ledger, error) {
 
 // Save writes what has changed.
 func (l *Ledger) Save() error {
-	err := errors.Join(l.guests.Flush(), l.peaks.Flush())
+	err := errors.Join(l.guests.Flush(), l.peaks.save())
 	if err != nil {
 		return fmt.Errorf("save which guests headroom has migrated: %w", err)
 	}
@@ -102,7 +96,7 @@ func (l *Ledger) NoteArrival(id planner.VMID) error {
 	l.migratingAt[id] = time.Now()
 	delete(l.hasLeft, id)
 	known, isKnown := l.guests.Load()[id]
-	isRecorded := isKnown && (known.IsAway || known.Share == 0)
+	isRecorded := isKnown && (known.IsAway || known.isBrought())
 	if !isRecorded {
 		l.editGuests(func(all migratedGuests) { all.storeGuest(id, migratedGuest{}) })
 	}
@@ -139,10 +133,15 @@ func (l *Ledger) NoteLeft(id planner.VMID) {
 }
 
 func (all migratedGuests) sendAway(id planner.VMID, memory planner.MiB, isRunning bool) {
-	share := all.findShare(id)
-	if share > 0 {
-		all.storeGuest(id, migratedGuest{Share: share, IsAway: true, Memory: memory, IsRunning: isRunning})
+	if all.isOwn(id) {
+		all.storeGuest(id, migratedGuest{Share: all.findShare(id), IsAway: true, Memory: memory, IsRunning: isRunning})
 	}
+}
+
+// isOwn reports whether the operator has put a guest on this host.
+func (all migratedGuests) isOwn(id planner.VMID) bool {
+	guest, isKnown := all[id]
+	return !isKnown || !guest.isBrought()
 }
 
 func (all migratedGuests) findShare(id planner.VMID) float64 {
@@ -187,20 +186,25 @@ func (l *Ledger) Observe(o Observation) planner.MiB {
 		l.migratingAt[id] = time.Now()
 	}
 
-	var counted, allocated planner.MiB
+	l.peaks.correctDates()
+
+	var own ownMemory
 	l.editGuests(func(all migratedGuests) {
 		l.endMigrations(all, o)
 		all.noteRunning(o.Running, l.migratingAt)
-		all.dropExpired()
-		counted, allocated = all.limitSum(o.Running, l.findPeak())
+		all.dropUnseen(l.peaks.findOldestDay())
+
+		own = all.sumOwn(o.Running)
+		all.replaceAway(max(0, l.peaks.findHighest()-own.unreplaced))
 	})
 
-	if allocated > o.Installed {
-		l.notePeak(counted)
-	} else {
-		l.notePeak(min(counted, o.Installed))
+	renewed := own.limitTo(l.peaks.findRenewable())
+	if own.here <= o.Installed {
+		renewed = min(renewed, o.Installed)
 	}
-	return counted
+	l.peaks.noteToday(renewed)
+
+	return own.limitTo(l.peaks.findHighest())
 }
 
 // endMigrations forgets the migrations that an inventory reflects, and the brought guests that have moved on.
@@ -237,67 +241,71 @@ func (all migratedGuests) noteRunning(running map[planner.VMID]planner.MiB, migr
 		case guest.Share == 1:
 			delete(all, id)
 		default:
-			all.storeGuest(id, migratedGuest{Share: guest.Share})
+			all.storeGuest(id, migratedGuest{Share: guest.Share, HasReturned: !guest.isBrought()})
 		}
 	}
 }
 
-func (all migratedGuests) dropExpired() {
-	oldest := dayOf(time.Now().Add(-retention))
+// dropUnseen counts back from the oldest day that has a peak, so a clock that jumps ahead for a while expires nothing.
+func (all migratedGuests) dropUnseen(oldestPeak time.Time) {
+	oldest := dayOf(oldestPeak.AddDate(0, 0, peakDays-1).Add(-retention))
 	maps.DeleteFunc(all, func(_ planner.VMID, guest migratedGuest) bool { return guest.SeenOn < oldest })
 }
 
-// limitSum returns the memory that counts, and the memory that is really allocated here.
-//
-// The guests that are away lose their shares as far as the sum exceeds both the real allocation and the peak, so that
-// their return does not raise the sum. They regain them only up to the peak, because an arrival raises the real allocation.
-func (all migratedGuests) limitSum(running map[planner.VMID]planner.MiB, peak planner.MiB) (counted, allocated planner.MiB) {
-	var here, away, awayInFull planner.MiB
-	for id, memory := range running {
-		if !all[id].IsAway {
-			allocated += memory
-			here += memory * planner.MiB(all.findShare(id))
-		}
-	}
-	for _, guest := range all {
-		if guest.IsRunning {
-			away += guest.Memory * planner.MiB(guest.Share)
-			awayInFull += guest.Memory
-		}
-	}
-
-	counted = max(min(here+away, allocated), min(here+awayInFull, peak))
-
-	const roundingError = 0.01
-	if math.Abs(float64(counted-here-away)) > roundingError {
-		all.setAwayShares(float64((counted - here) / awayInFull))
-	}
-	return counted, allocated
+// ownMemory is the memory of the running guests that the operator has put on this host.
+type ownMemory struct {
+	// here and away are the full sizes of those that run here, and on other hosts.
+	here, away planner.MiB
+	// unreplaced is the part of here that has a share. Only the operator can raise it above the peak.
+	unreplaced planner.MiB
 }
 
-func (all migratedGuests) setAwayShares(share float64) {
+// limitTo returns the memory that counts. A replaced guest counts as far as the others leave room below the peak.
+func (m ownMemory) limitTo(peak planner.MiB) planner.MiB {
+	return max(m.unreplaced, min(m.here+m.away, peak))
+}
+
+func (all migratedGuests) sumOwn(running map[planner.VMID]planner.MiB) (sum ownMemory) {
+	for id, memory := range running {
+		if all.isOwn(id) && !all[id].IsAway {
+			sum.here += memory
+			sum.unreplaced += memory * planner.MiB(all.findShare(id))
+		}
+	}
+
+	for _, guest := range all {
+		if guest.IsRunning {
+			sum.away += guest.Memory
+		}
+	}
+	return sum
+}
+
+// replaceAway lowers the shares of the guests that are away, so that their return adds no more than some memory.
+// Those that are known to run keep theirs first.
+func (all migratedGuests) replaceAway(room planner.MiB) {
+	const roundingError = 0.01
+
+	for _, isRunning := range []bool{true, false} {
+		var claimed planner.MiB
+		for _, guest := range all {
+			if guest.IsRunning == isRunning {
+				claimed += guest.Memory * planner.MiB(guest.Share)
+			}
+		}
+
+		if claimed > room+roundingError {
+			all.scaleShares(isRunning, float64(room/claimed))
+		}
+		room = max(0, room-claimed)
+	}
+}
+
+func (all migratedGuests) scaleShares(isRunning bool, factor float64) {
 	for id, guest := range all {
-		if guest.IsRunning && guest.Memory > 0 {
-			guest.Share = max(0, min(1, share))
+		if guest.IsRunning == isRunning && guest.Memory > 0 {
+			guest.Share *= factor
 			all[id] = guest
 		}
 	}
-}
-
-func (l *Ledger) findPeak() (peak planner.MiB) {
-	for _, memory := range l.peaks.Load() {
-		peak = max(peak, memory)
-	}
-	return peak
-}
-
-func (l *Ledger) notePeak(memory planner.MiB) {
-	today := dayOf(time.Now())
-	l.peaks.Edit(func(all map[day]planner.MiB) {
-		all[today] = max(all[today], memory)
-
-		if len(all) > peakDays {
-			delete(all, slices.Min(slices.Collect(maps.Keys(all))))
-		}
-	})
 }

@@ -74,6 +74,15 @@ func (h *testHost) sendAway(id planner.VMID) {
 
 func (h *testHost) confirm(ids ...planner.VMID) { h.ledger.confirmGuests([][]planner.VMID{ids}) }
 
+// passDays observes once a day, while peers confirm some guests.
+func (h *testHost) passDays(days int, confirmed ...planner.VMID) {
+	for range days {
+		time.Sleep(24 * time.Hour)
+		h.confirm(confirmed...)
+		h.observe()
+	}
+}
+
 func TestAllocationFollowsTheOperator(t *testing.T) {
 	runHost(t, map[planner.VMID]planner.MiB{"a": 90}, func(h *testHost) {
 		h.running["b"] = 30
@@ -260,8 +269,7 @@ func TestLedgerIsBounded(t *testing.T) {
 			t.Errorf("%d guests are stored, with the oldest: %t", len(stored), hasOldest)
 		}
 
-		time.Sleep(retention + 24*time.Hour)
-		h.observe()
+		h.passDays(42)
 		if count := len(h.ledger.guests.Load()); count > 0 {
 			t.Errorf("%d guests outlive the retention", count)
 		}

@@ -72,7 +72,7 @@ func (l *Ledger) needsConfirmation(askedAt time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	isDue := l.findPeak() > l.last.Installed || time.Since(askedAt) >= idleConfirmInterval
+	isDue := l.peaks.findHighest() > l.last.Installed || time.Since(askedAt) >= idleConfirmInterval
 	for _, guest := range l.guests.Load() {
 		if guest.IsAway {
 			return isDue

@@ -13,7 +13,20 @@ import (
 )
 
 // IsNew reports whether the journal had no ledger, as after an upgrade from release 0.8.0.
-func (l *Ledger) IsNew() bool { return len(l.guests.Load())+len(l.peaks.Load()) == 0 }
+func (l *Ledger) IsNew() bool {
+	return len(l.guests.Load())+len(l.peaks.renewable.Load())+len(l.peaks.inherited.Load()) == 0
+}
+
+// DropInheritedShares takes the shares from the guests that are away, if release 0.9.0 has stored them. They may be
+// inflated, and a return would make that last. Do not call it on a drained host, whose guests were all here at once.
+func (l *Ledger) DropInheritedShares() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if len(l.peaks.renewable.Load()) == 0 {
+		l.editGuests(func(all migratedGuests) { all.replaceAway(0) })
+	}
+}
 
 // AdoptMigrations fills a new ledger from the host's earlier migrations, the newest first. Otherwise an excess that
 // headroom has made before would count as the operator's. The records have no sizes, so the guests that are away
