@@ -50,6 +50,7 @@ func (a *Agent) openServices() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts,
 		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Audit: records.Audit{Store: a.opts.Store},
 		Surveyor: a.surveyor, Notifier: notifier{a}, Logger: a.log, AwaitLeases: a.driver.AwaitLeases,
+		ReleasePlace: a.habits.ReleasePlace,
 	})
 	if err != nil {
 		return err

@@ -24,6 +24,8 @@ type DrainOrder struct {
 	// Forced lets the VMs fill their destinations, and suspends their anti-affinity until they return.
 	Forced    bool `json:"forced,omitempty"`
 	WithDisks bool `json:"with_disks,omitempty"`
+	// Lasts is how long the VMs are expected to be away from now on.
+	Lasts time.Duration `json:"lasts_ns,omitempty"`
 	// Overcommit is the consent to OvercommitAnywhere.
 	Overcommit bool `json:"overcommit,omitempty"`
 	// Offline lets shut-off guests leave, and RestartContainers running containers. Guests are the shut-off ones that are left.

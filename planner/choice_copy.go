@@ -376,7 +376,7 @@ func (h *Host) completeOfflineOffer(o Offer, need *Need) Offer {
 	if !isOffline && !isRestart || whyAnyInvalid(need.demands(), need.Far) != "" {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed for method %.20q", need.Method))
 	} else if isRestart {
-		o.Refusals = append(o.Refusals, h.memoryRefusals(need)...)
+		o.Refusals = append(o.Refusals, h.memoryRefusals(need, o.At)...)
 	}
 	return o
 }

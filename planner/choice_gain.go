@@ -37,6 +37,8 @@ type Evaluation struct {
 	MemoryAfter MiB     `json:"memory_after_mib"`
 	// WorstCase is the memory that the destination would lack if all its guests used their full size; 0: the move adds no excess.
 	WorstCase MiB `json:"worst_case_mib,omitempty"`
+	// TakesPlaces is KeptPlaces.KeptFor, if the worst case includes guests that are off.
+	TakesPlaces string `json:"takes_places,omitempty"`
 	// RoomGain is the part of Gain that comes from making room for another VM.
 	RoomGain CoreSeconds `json:"room_gain_core_s,omitempty"`
 	// MemoryGain is the part of Gain that is for memory which the source has allocated and does not have.
@@ -282,7 +284,7 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 		e.Destination = ExpectedContention{Without: CoreSeconds(dst.total.Total), With: CoreSeconds(dst.total.Total + added.Total)}
 		cpu, _ := c.vms[0].requiredCPU()
 		e.DestP90, e.MemoryAfter = p90ShareAfter(dst.Offer, &cpu), dst.MemoryFree-c.memory
-		e.WorstCase = dst.Use.findWorstCase(c.use.Memory)
+		e.WorstCase, e.TakesPlaces = dst.findWorstCase(c.use.Memory)
 		s.weighExcess(&e, c, dst, added)
 		needsGain = c.duty == "" && !c.joinsCompanion(dst.Offer)
 		if needsGain {
@@ -343,6 +345,8 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 		}
 		if !(need.Memory <= dst.MemoryFree) && !hasKind(dst.Refusals, RefuseConcurrency) { // the negation refuses a NaN too
 			own = append(own, refuseMemory(&need, dst.MemoryFree))
+		} else if !need.endsShortage() { // the destination was only asked about the first VM of a group
+			own = append(own, dst.Foretold.refuseGuest(need.Memory, dst.MemoryFree)...)
 		}
 		if need.Drain || s.wishes.low > 0 {
 			own = append(own, loadRefusals(dst.Offer, &need, s.p, nil)...)

@@ -53,7 +53,7 @@ func (s *search) findCeilingObstacle(named VMID) *CeilingObstacle {
 	}
 
 	best := &s.options[i]
-	share := shareOf(best.dst.Use.Allocated+best.c.use.Memory, best.dst.Use.Usable)
+	share := shareOf(best.dst.Use.Allocated+best.c.use.Memory+best.dst.Foretold.KeptMemory, best.dst.Use.Usable)
 
 	highest := max(share, s.use.MemoryShare())
 	for _, other := range s.options {
@@ -68,7 +68,7 @@ func (s *search) findCeilingObstacle(named VMID) *CeilingObstacle {
 
 func (o option) isBlockedByCeiling() bool {
 	isOther := func(r Refusal) bool { return r.Kind != RefuseMemory }
-	fitsByNeed := o.c.use.Memory > 0 && o.c.use.Memory <= o.dst.MemoryFreeAboveCeiling
+	fitsByNeed := o.c.use.Memory > 0 && o.c.use.Memory+o.dst.Foretold.KeptMemory <= o.dst.MemoryFreeAboveCeiling
 	return fitsByNeed && !o.Allowed() && !slices.ContainsFunc(o.Refusals, isOther) && o.dst.Use.isValid()
 }
 
@@ -82,16 +82,23 @@ func (s *search) dropOvercommittedStandIns(destinations []HostID) []HostID {
 
 // DescribeWorstCase is that of Evaluation, for a guest that goes to the host of the offer.
 func (o *Offer) DescribeWorstCase(vm *VM) string {
-	e := Evaluation{WorstCase: o.Use.findWorstCase(ordinaryMemory(vm.Memory, vm.HugePageKiB))}
+	var e Evaluation
+	e.WorstCase, e.TakesPlaces = o.findWorstCase(ordinaryMemory(vm.Memory, vm.HugePageKiB))
+
 	return e.DescribeWorstCase()
 }
 
-// findWorstCase returns Evaluation.WorstCase for a host that gets more memory allocated.
-func (u *HostUse) findWorstCase(more MiB) MiB {
-	if u.findAddedExcess(more) == 0 {
-		return 0
+// findWorstCase returns those fields of Evaluation for a host that gets more memory allocated.
+func (o *Offer) findWorstCase(more MiB) (lacks MiB, takesPlaces string) {
+	kept := MiB(max(0, finiteOrZero(float64(o.Foretold.KeptMemory))))
+	if more == 0 || o.Use.findAddedExcess(more+kept) == 0 {
+		return 0, ""
 	}
-	return u.Allocated + more - u.Usable
+
+	if kept > 0 {
+		takesPlaces = fmt.Sprintf("%.300s", o.Foretold.KeptFor)
+	}
+	return o.Use.Allocated + more + kept - o.Use.Usable, takesPlaces
 }
 
 // DescribeWorstCase returns a clause about the memory that the migration overcommits; empty: it overcommits none.
@@ -99,6 +106,11 @@ func (e *Evaluation) DescribeWorstCase() string {
 	if e == nil || e.WorstCase <= 0 {
 		return ""
 	}
-	return fmt.Sprintf("if all guests of the destination then used their full size, it would lack %s, and the kernel could kill a VM",
+
+	worstCase := fmt.Sprintf("if all guests of the destination then used their full size, it would lack %s, and the kernel could kill a VM",
 		measure.Size(max(1, e.WorstCase)))
+	if e.TakesPlaces == "" {
+		return worstCase
+	}
+	return "the VM takes memory although the destination " + e.TakesPlaces + "; " + worstCase
 }

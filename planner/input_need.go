@@ -34,6 +34,10 @@ type Need struct {
 	// UsualHours is as in VM. OlderLoad is that of its affinity group, and is only set if the migration may be optional.
 	UsualHours *longterm.Hours `json:"usual_hours,omitempty"`
 	OlderLoad  *longterm.Load  `json:"older_load,omitempty"`
+	// StaysFor is how long its drain is expected to last; 0: it is of no drain, or of one without an end.
+	StaysFor time.Duration `json:"stays_for_ns,omitempty"`
+	// UsualMemory is the size of a guest that is off, which it takes only in UsualHours. Only the packing for N+1 sets it.
+	UsualMemory MiB `json:"-"`
 	// Far is the demand of the next day; nil: it is not known.
 	Far *FarDemand `json:"far,omitempty"`
 	// Profile is the demand in all scenarios; nil: the source is an older agent.

@@ -318,7 +318,7 @@ type Host struct {
 	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
 	// What is Tentative makes no VM leave either.
 	Held []Need `json:"held,omitempty"`
-	// OffGuests keep their places against optional migrations.
+	// OffGuests count as allocated in their usual hours.
 	OffGuests longterm.OffGuests `json:"off_guests,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone, or for their risk alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`

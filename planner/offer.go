@@ -121,6 +121,9 @@ func nearNeedOf(vm *VM, src *Host) Need {
 	if need := src.findMemoryNeed(vm); need < vm.Memory && !vm.GrowsWhenCopied {
 		n.Occupied = need
 	}
+	if src.Draining {
+		n.StaysFor = src.Drain.Lasts
+	}
 	if src.Draining && src.Drain.Overcommit {
 		n.Overcommit = OvercommitAnywhere
 	}
@@ -177,7 +180,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	}
 	o.MemoryFree, o.TrafficLimits = h.FreeMemoryFor(&need), h.TrafficLimits
 	o.MemoryFreeAboveCeiling = h.findFreeAboveCeiling(&need)
-	o.Refusals = append(o.Refusals, h.memoryRefusals(&need)...)
+	o.Refusals = append(o.Refusals, h.memoryRefusals(&need, now)...)
 	o.OwnCoreSpeed, o.Thresholds, o.DiskCopySpeed = h.CoreSpeed, h.Thresholds, h.DiskCopySpeed
 	hasProfile := need.Profile != nil
 	h = h.countLowPriority(&need, !need.Drain)

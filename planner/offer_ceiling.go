@@ -7,12 +7,16 @@ import "math"
 //
 //   - A host that its operator has not overcommitted may rise to the operator's ratio of the source.
 //   - An overcommitted host may rise to the higher of both ratios, plus ceilingMargin.
+//   - A guest that returns after a drain may refill its host up to that host's own ratio.
 //
 // Forbidding the first excess of a host would gather the excess on the others. Without the margin, equally
 // overcommitted hosts could not relieve each other.
 
 // ceilingMargin is a share of the host's memory.
 const ceilingMargin = 0.1
+
+// roundingMemory lets a sum of sizes equal OperatorMemory, in whichever order they were added.
+const roundingMemory MiB = 0.5
 
 // OperatorRatio returns OperatorMemory as a share of InstalledMemory.
 func (h *Host) OperatorRatio() float64 { return shareOf(h.OperatorMemory, h.InstalledMemory) }
@@ -23,6 +27,8 @@ func (h *Host) findAutomaticCeiling(need *Need) MiB {
 	switch {
 	case need.Overcommit == OvercommitAnywhere:
 		return MiB(math.Inf(1))
+	case need.isReturnTo(h):
+		return max(usable, h.OperatorMemory+roundingMemory)
 	case !need.followsAutomaticCeiling(), h.InstalledMemory <= 0: // a plan may have a host of release 0.8.0
 		return usable
 	}
@@ -37,6 +43,9 @@ func (h *Host) findAutomaticCeiling(need *Need) MiB {
 	}
 	return ceiling
 }
+
+// isReturnTo reports whether an operator or a drain sends the guest back to the host that it has left in a drain.
+func (n *Need) isReturnTo(h *Host) bool { return n.Drain && n.Home.Host != "" && n.Home.Host == h.ID }
 
 func (n *Need) followsAutomaticCeiling() bool {
 	return n.Overcommit == OvercommitToCeiling || n.Overcommit == OvercommitIfExisting

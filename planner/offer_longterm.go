@@ -9,55 +9,17 @@ import (
 	"headroom/internal/measure"
 )
 
-// An optional migration must also be harmless beside the guests that are off, and at the peaks of earlier months. The
-// destination works out both, and the source decides. So neither refuses a drain, relief or an operator.
+// An optional migration must also be harmless at the peaks of earlier months, and cause no excess once the guests that
+// are off are back. The destination works out both, and the source decides.
 
 // olderPeakLimit is the share of a host's cores that the mean of an hour may reach. The minutes of that hour were higher.
 const olderPeakLimit = 0.85
 
 // Foretold is what a host's long-term history has against a guest.
 type Foretold struct {
-	// KeptMemory must stay free beside the guest, for those that are off. KeptFor says so in words.
-	KeptMemory MiB    `json:"kept_mib,omitempty"`
-	KeptFor    string `json:"kept_for,omitempty"`
+	KeptPlaces
 	// Overload is what the guest would have added to the host's demand beyond olderPeakLimit.
 	Overload longterm.Overload `json:"overload,omitzero"`
-}
-
-// sumGrowth returns nil if no guest that is off has a place.
-func (h *Host) sumGrowth() *longterm.Growth {
-	if len(h.OffGuests) == 0 {
-		return nil
-	}
-
-	growth := &longterm.Growth{}
-	growth.AddOff(h.OffGuests)
-	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
-			growth.AddRunning(vm.UsualHours, float64(ordinaryMemory(vm.Memory, vm.HugePageKiB)))
-		}
-	}
-	for _, n := range h.pendingNeeds() {
-		growth.AddRunning(n.UsualHours, float64(ordinaryMemory(n.Memory, n.HugePageKiB)))
-	}
-	return growth
-}
-
-// findKept returns what a growth needs in the coming week. growth may be nil.
-func findKept(growth *longterm.Growth, now time.Time) longterm.Kept {
-	if growth == nil {
-		return longterm.Kept{}
-	}
-	return growth.FindKept(now, longterm.Week)
-}
-
-// DescribeKeptMemory says what the host keeps for its guests that are off, as a clause without a subject; empty: nothing.
-func (h *Host) DescribeKeptMemory(now time.Time) string {
-	kept := findKept(h.sumGrowth(), now)
-	if kept.MemoryMiB == 0 {
-		return ""
-	}
-	return kept.Describe(h.OffGuests)
 }
 
 // addOffGuests makes a host as full for load balancing as it is when its guests are back. It adds no allocation, so it
@@ -129,17 +91,11 @@ func (h *Host) findOlderOverload(load *longterm.Load, without []*VM, now time.Ti
 	return found
 }
 
-// foretellArrival answers the probe of a migration that may be optional.
-func (h *Host) foretellArrival(need *Need, now time.Time) (f Foretold) {
-	if need.OlderLoad == nil {
-		return f
-	}
-
-	f.Overload = h.findOlderOverload(need.OlderLoad, nil, now)
-	if growth := h.sumGrowth(); growth != nil {
-		growth.AddRunning(need.UsualHours, float64(ordinaryMemory(need.Memory, need.HugePageKiB)))
-		kept := findKept(growth, now)
-		f.KeptMemory, f.KeptFor = MiB(kept.MemoryMiB), kept.Describe(h.OffGuests)
+// foretellArrival answers a probe. Only a migration that may be optional has an older load.
+func (h *Host) foretellArrival(need *Need, now time.Time) Foretold {
+	f := Foretold{KeptPlaces: h.findKeptPlaces(need, now)}
+	if need.OlderLoad != nil {
+		f.Overload = h.findOlderOverload(need.OlderLoad, nil, now)
 	}
 	return f
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"headroom/internal/measure"
 )
@@ -155,10 +156,11 @@ func (h *Host) competesForMemory() bool {
 }
 
 // memoryRefusals says why a guest does not fit into the host's memory, and what would help.
-func (h *Host) memoryRefusals(need *Need) []Refusal {
+func (h *Host) memoryRefusals(need *Need, now time.Time) []Refusal {
 	left := h.sumMemoryFor(need)
 	if need.Memory <= left.findFree() {
-		return nil
+		places := h.findKeptPlaces(need, now)
+		return places.refuseGuest(need.Memory, left.findFree())
 	}
 	if need.Memory <= min(left.unallocated, left.unneeded) {
 		return []Refusal{refuse(RefuseConcurrency, "has to measure the memory of the arriving VMs first")}

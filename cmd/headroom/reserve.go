@@ -35,7 +35,10 @@ and the reservation follows it when headroom moves it.
 
 The planner counts the cores as demand, and frees the capacity before the reservation
 starts, as far as the agent's mode allows. A reservation survives restarts, ends within a
-year, and replaces one of the same name on this host.`
+year, and replaces one of the same name on this host.
+
+The list includes the memory that guests keep while they are off. --release frees it until
+that guest has run again.`
 
 func (c *reserveCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -53,7 +56,7 @@ func (c *reserveCmd) newCommand() *cobra.Command {
 	f.Var(&c.until, "until", "when it ends; 06:00, 'Mon 06:00' and +2h count from its beginning")
 	cli.AddDuration(f, &c.lasts, "for", 0, "how long it lasts, instead of --until")
 	f.StringVar(&c.request.Reason, "reason", "", "`text` that the list shows")
-	f.BoolVar(&c.release, "release", false, "end the reservation, or the slot, of that name")
+	f.BoolVar(&c.release, "release", false, "end the reservation or slot of that name, or free the place of a guest that is off")
 	return cmd
 }
 

@@ -23,6 +23,8 @@ const (
 	HoursWindow = 3 * Week
 	// usualDays is on how many days a guest must have been on, or off, at a time of day.
 	usualDays = 3
+	// longBreak is an absence that counts even if it was the only one. A single shorter one may have been an outage.
+	longBreak = 4 * time.Hour
 	// LapsesAfter is for how long a guest may be off and keep its place. It covers one that runs once a week.
 	LapsesAfter = Week + day
 )
@@ -83,7 +85,7 @@ type Sample struct {
 
 // Habit says when a guest is expected to run. Without evidence, a guest is expected to stay as it is.
 type Habit struct {
-	// IfOff are the hours in which it is expected to be back; nil: there are none.
+	// IfOff are the hours in which it is expected to be back. It is nil unless the guest has been off and come back.
 	IfOff *Hours
 	// IfRunning are the hours in which it is expected to stay on; nil: all.
 	IfRunning *Hours
@@ -117,13 +119,31 @@ func LearnHabit(samples []Sample, length time.Duration, now time.Time) Habit {
 	}
 
 	var habit Habit
-	if ifOff != (Hours{}) {
+	if ifOff != (Hours{}) && hasComeBack(samples, length, now) {
 		habit.IfOff = &ifOff
 	}
 	if hasBreak {
 		habit.IfRunning = &ifRunning
 	}
 	return habit
+}
+
+// hasComeBack reports whether a guest has run again after a long break, or after several short ones. A guest that
+// always ran until somebody shut it down is not expected back.
+func hasComeBack(samples []Sample, length time.Duration, now time.Time) bool {
+	breaks := 0
+	for i := 1; i < len(samples); i++ {
+		lasted := samples[i].At.Sub(samples[i-1].At) - length
+		if now.Sub(samples[i].At) > HoursWindow || lasted < SlotLength {
+			continue
+		}
+
+		breaks++
+		if lasted >= longBreak || breaks >= usualDays {
+			return true
+		}
+	}
+	return false
 }
 
 // countAttendance counts a slot as on if the guest ran for more than half of it. So a guest that stops at 19:00 and one

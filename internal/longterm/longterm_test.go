@@ -67,6 +67,22 @@ func TestOneOutageMakesNoBreak(t *testing.T) {
 	}
 }
 
+func TestOnlyAGuestThatHasComeBackIsExpected(t *testing.T) {
+	for name, c := range map[string]struct {
+		isOn       func(time.Time) bool
+		isExpected bool
+	}{
+		"on until it was shut down": {isOn: func(at time.Time) bool { return at.Day() != 12 }},
+		"one outage of an hour":     {isOn: func(at time.Time) bool { return at.Day() != 10 || at.Hour() != 3 }},
+		"off for one weekend":       {isOn: func(at time.Time) bool { return at.Day() != 9 && at.Day() != 10 }, isExpected: true},
+		"off for an hour each day":  {isOn: func(at time.Time) bool { return at.Hour() != 3 }, isExpected: true},
+	} {
+		if habit := learnHabit(tuesdayNight, 21, c.isOn); (habit.IfOff != nil) != c.isExpected {
+			t.Errorf("%s: the guest should keep a place: %t", name, c.isExpected)
+		}
+	}
+}
+
 func TestHabitFollowsDaylightSavingTime(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {

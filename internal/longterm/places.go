@@ -13,6 +13,7 @@ const (
 	// MaxOffGuests is how many places a host tells apart.
 	MaxOffGuests = 64
 	maxName      = 80
+	maxReason    = 120
 	maxMemoryMiB = 1e12
 )
 
@@ -24,6 +25,10 @@ type OffGuest struct {
 	MemoryMiB float64 `json:"memory_mib"`
 	Hours     Hours   `json:"hours"`
 	Load      *Load   `json:"load,omitempty"`
+	// Until is when the place lapses, unless the guest runs again.
+	Until time.Time `json:"until,omitzero"`
+	// Stays is why it could not be restarted on another host when it last ran; empty: it could.
+	Stays string `json:"stays,omitempty"`
 }
 
 // OffGuests are those of one host, the largest first.
@@ -36,6 +41,7 @@ func NewOffGuests(guests []OffGuest, now time.Time) OffGuests {
 	})
 	for i := range guests {
 		guests[i].Name = fmt.Sprintf("%.*s", maxName, guests[i].Name)
+		guests[i].Stays = fmt.Sprintf("%.*s", maxReason, guests[i].Stays)
 	}
 	if len(guests) <= MaxOffGuests {
 		return guests
@@ -61,7 +67,8 @@ func NewOffGuests(guests []OffGuest, now time.Time) OffGuests {
 // IsValid reports whether another host can have these guests.
 func (guests OffGuests) IsValid() bool {
 	isInvalid := func(g OffGuest) bool {
-		return len(g.ID) > 2*maxName || len(g.Name) > 4*maxName || g.VCPUs < 0 || !(g.MemoryMiB >= 0 && g.MemoryMiB <= maxMemoryMiB)
+		isTooLong := len(g.ID) > 2*maxName || len(g.Name) > 4*maxName || len(g.Stays) > 4*maxReason
+		return isTooLong || g.VCPUs < 0 || !(g.MemoryMiB >= 0 && g.MemoryMiB <= maxMemoryMiB)
 	}
 	return len(guests) <= MaxOffGuests && !slices.ContainsFunc(guests, isInvalid)
 }
@@ -82,10 +89,15 @@ type Growth [weekSlots]float64
 // AddOff counts guests that are off in the hours in which they are back.
 func (g *Growth) AddOff(guests OffGuests) {
 	for i := range guests {
-		for slot := range g {
-			if guests[i].Hours.hasSlot(slot) {
-				g[slot] += guests[i].MemoryMiB
-			}
+		g.AddExpected(&guests[i].Hours, guests[i].MemoryMiB)
+	}
+}
+
+// AddExpected counts one guest that is off.
+func (g *Growth) AddExpected(hours *Hours, memoryMiB float64) {
+	for slot := range g {
+		if hours.hasSlot(slot) {
+			g[slot] += memoryMiB
 		}
 	}
 }

@@ -29,6 +29,13 @@ func (a *Absence) overlaps(from, until time.Duration) bool {
 	return a != nil && a.BeginsIn <= until && (a.EndsIn == 0 || a.EndsIn > from)
 }
 
+func (a *Absence) findStay() period {
+	if a.EndsIn <= a.BeginsIn {
+		return period{beginsIn: a.BeginsIn, lasts: planner.DefaultAbsence}
+	}
+	return period{beginsIn: a.BeginsIn, lasts: a.EndsIn - a.BeginsIn}
+}
+
 // listAway returns the hosts that are away at some moment of a time.
 func (c *Cluster) listAway(from, until time.Duration) (out []*host) {
 	for _, h := range c.hosts {
@@ -72,6 +79,7 @@ func (c *Cluster) listLeavingUnits(h *host, t turn) (out []*unit) {
 		if vm := &h.VMs[i]; !vm.Arrives && vm.Need.Profile != nil && vm.DrainStays == "" && !c.isExpected[vm.Need.VM] {
 			u := h.newUnit(vm)
 			u.fill, u.mayShare, u.turn = max(fill, u.ownShare()), h.Absence.Forced, t
+			u.stay = h.Absence.findStay()
 			if h.Absence.Overcommit {
 				u.allowOvercommit()
 			}

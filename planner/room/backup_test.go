@@ -38,14 +38,14 @@ func TestDrainGivesUpAsFewBackupsAsItCan(t *testing.T) {
 		{[]planner.VM{newBackedUpVM("x", 8, "c"), newSizedVM("y", 15)}, false, "x>b lost=true, y>c lost=false"},
 	} {
 		cluster := clusterOf(hostOf("a", c.vms...), hostOf("b", newVM("busy", 3, 3), newSizedVM("p", 18)), hostOf("c", newSizedVM("q", 16)))
-		if got := summarizeBackups(cluster.PackDrain(DrainRequest{Host: "id-a", Lasts: DefaultAbsence, IsOptional: c.isOptional})); got != c.want {
+		if got := summarizeBackups(cluster.PackDrain(DrainRequest{Host: "id-a", Lasts: planner.DefaultAbsence, IsOptional: c.isOptional})); got != c.want {
 			t.Errorf("%s, want %s", got, c.want)
 		}
 	}
 }
 
 func TestBriefAbsenceOfAHostCostsNoBackup(t *testing.T) {
-	source, request := hostOf("a", newBackedUpVM("x", 4, "b")), DrainRequest{Host: "id-a", Lasts: DefaultAbsence}
+	source, request := hostOf("a", newBackedUpVM("x", 4, "b")), DrainRequest{Host: "id-a", Lasts: planner.DefaultAbsence}
 	request.Earlier = new(clusterOf(source, hostOf("b"), hostOf("c")).PackDrain(request))
 	for _, want := range []string{"x> lost=false", "x>c lost=true"} {
 		request.Earlier = new(clusterOf(source, hostOf("c")).PackDrain(request))
@@ -58,7 +58,7 @@ func TestBriefAbsenceOfAHostCostsNoBackup(t *testing.T) {
 func TestPartialDrainLosesOnlyTheAnnouncedBackups(t *testing.T) {
 	source := hostOf("a", newSizedVM("v", 2), newSizedVM("w", 2), newBackedUpVM("x", 2), newBackedUpVM("y", 4))
 	for used := 24; used < 29; used++ {
-		cluster, request := clusterOf(source, hostOf("b", newSizedVM("p", used))), DrainRequest{Host: "id-a", Lasts: DefaultAbsence}
+		cluster, request := clusterOf(source, hostOf("b", newSizedVM("p", used))), DrainRequest{Host: "id-a", Lasts: planner.DefaultAbsence}
 		request.Earlier = new(cluster.PackDrain(request))
 		if got, want := summarizeBackups(cluster.PackDrain(request)), summarizeBackups(*request.Earlier); got != want {
 			t.Errorf("beside %d GiB: %s, after the dry run %s", used, got, want)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/internal/longterm"
 	"headroom/internal/rulekind"
 	"headroom/planner"
 	"headroom/planner/internal/risk"
@@ -104,7 +105,8 @@ type host struct {
 	deferred  *deferredLoad       // nil: load is complete
 	hash      uint64              // of its ID
 	free      map[int]planner.MiB // see Sheet.listUnallocated
-	kept      planner.MiB         // for its guests that are off
+	kept      planner.MiB         // for its guests that are off, within a week
+	growth    *longterm.Growth    // without the VMs in added; nil: no guest that is off has a place
 	residents []*planner.Need     // its VMs, its slots, and the VMs that it expects
 	added     []*planner.Need     // those of residents that the question has put there
 	ruled     []*planner.Need     // those of residents that have rules about other VMs
@@ -138,7 +140,7 @@ func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
 		h.residents = append(h.residents, &s.Expected[i].Need)
 	}
 	h.ruled = appendRuled(nil, h.residents)
-	h.kept = h.findKept(now)
+	h.addPlaces(now)
 	return h
 }
 

@@ -10,9 +10,6 @@ import (
 	"headroom/planner"
 )
 
-// DefaultAbsence is how long a drained host is taken to be away, unless the operator says so.
-const DefaultAbsence = time.Hour
-
 // DrainRequest asks what a drain of a host would do.
 type DrainRequest struct {
 	Host planner.HostID
@@ -26,6 +23,8 @@ type DrainRequest struct {
 	Overcommit bool
 	// IsOptional is true if no operator asked for the drain. It then sends no VM where that would do harm.
 	IsOptional bool
+	// IsForSleep is true if its VMs will not return.
+	IsForSleep bool
 	// PlacesWaiting gives a place also to the VMs that wait for something.
 	PlacesWaiting bool
 	// Earlier is a plan that this one keeps to as far as it can; nil: there is none.
@@ -34,11 +33,19 @@ type DrainRequest struct {
 	Evacuation *Evacuation
 }
 
+// findStay returns for how long the VMs of the drain need their destinations.
+func (r *DrainRequest) findStay() period {
+	if r.IsOptional || r.IsForSleep {
+		return period{}
+	}
+	return period{beginsIn: r.BeginsIn, lasts: r.Lasts}
+}
+
 // newDrainRequest returns the drain that the host is in, or else one that is ordered now.
 func (h *host) newDrainRequest() DrainRequest {
-	r := DrainRequest{Host: h.ID, Lasts: DefaultAbsence}
+	r := DrainRequest{Host: h.ID, Lasts: planner.DefaultAbsence}
 	if a := h.Absence; a != nil && a.BeginsIn == 0 {
-		r.OrderedAt, r.Forced, r.Lasts = a.OrderedAt, a.Forced, cmp.Or(a.EndsIn, DefaultAbsence)
+		r.OrderedAt, r.Forced, r.Lasts = a.OrderedAt, a.Forced, cmp.Or(a.EndsIn, planner.DefaultAbsence)
 		r.Overcommit = a.Overcommit
 	}
 	return r
@@ -160,6 +167,7 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 		}
 		u := d.source.newUnit(vm)
 		u.isOptional = r.IsOptional
+		u.stay = r.findStay()
 		if u.stays = vm.DrainStays; !r.PlacesWaiting {
 			u.stays = cmp.Or(u.stays, vm.DrainWaits)
 		}

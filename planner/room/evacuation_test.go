@@ -18,7 +18,7 @@ func planEvacuation(choices []string, group string, tallies []Tally, hosts ...pl
 			evacuation.Guests = append(evacuation.Guests, Evacuee{VM: vm.Need.VM, Hosts: choices, Group: group, Hold: "a rule"})
 		}
 	}
-	return NewCluster(reports, 1, policy, now).PackDrain(DrainRequest{Host: "id-a", Lasts: DefaultAbsence, Evacuation: evacuation})
+	return NewCluster(reports, 1, policy, now).PackDrain(DrainRequest{Host: "id-a", Lasts: planner.DefaultAbsence, Evacuation: evacuation})
 }
 
 func TestLandingsFollowTheManager(t *testing.T) {

@@ -28,7 +28,7 @@ func (p *packing) checkHost(u *unit, h *host) (lacks string) {
 	switch {
 	case h.Closed != "":
 		return lacksHosts
-	case !h.hasMemoryFor(u.needs...), u.whyTakesPlace(h, p.now) != "":
+	case !h.hasMemoryFor(u.needs...), u.takesPlace(h, p.now):
 		return risk.Memory.String()
 	case p.whyForbidden(u, h) != "":
 		return lacksRules
@@ -49,8 +49,8 @@ func (p *packing) explainHost(u *unit, h *host) string {
 	if !h.hasMemoryFor(u.needs...) {
 		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB, Overcommit: u.needs[0].Overcommit})
 	}
-	if why := u.whyTakesPlace(h, p.now); why != "" {
-		return why
+	if u.takesPlace(h, p.now) {
+		return u.describeTakenPlace(h, p.now)
 	}
 	if why := p.whyNoSpace(h, u.needs...); why != "" {
 		return why
@@ -104,7 +104,7 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 		return "must stay with " + u.companion.Name
 	}
 	if u.isOptional {
-		return cmp.Or(u.describeBackupLoss(h), u.whyHarmful(h), h.whyKept(u.needs, p.now))
+		return cmp.Or(u.describeBackupLoss(h), u.whyHarmful(h))
 	}
 	if u.keepsBackup {
 		return u.describeBackupLoss(h)

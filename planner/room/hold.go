@@ -180,10 +180,22 @@ func (o *Hold) WhyRefused(h planner.Host, others []Hold, p planner.Policy, now t
 	if !there.hasMemoryFor(&n) {
 		return there.describeMemory(&n)
 	}
+	if u := o.newUnit(&n, now); u.takesPlace(there, now) {
+		return u.describeTakenPlace(there, now)
+	}
 	if o.Kind == ForHost {
 		return whyTooFewCores(o.Cores, there.load.Limits[risk.CPU]-o.mostHeldMeanwhile(others))
 	}
 	return there.withIsolatedCores([]*planner.Need{&n}).whyNoCoresForSlot(o.Cores)
+}
+
+// newUnit returns a unit for the need of the hold. The VM of a slot stays when the hold is over.
+func (o *Hold) newUnit(n *planner.Need, now time.Time) *unit {
+	u := &unit{needs: []*planner.Need{n}}
+	if o.Kind == ForHost {
+		u.stay.lasts = o.Until.Sub(now)
+	}
+	return u
 }
 
 // whyNoCoresForSlot says why the host cannot promise so many of its own cores now; empty: it can.

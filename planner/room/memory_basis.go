@@ -75,7 +75,7 @@ func (c *Cluster) fitsAtMeasuredUse(l lossCase, a *answers) bool {
 
 // fitsWithConsent reports whether a host would take a unit of an operator's drain that may overcommit it.
 func (p *packing) fitsWithConsent(u *unit, h *host) bool {
-	if u.fill == 0 || u.isOptional || h.hasMemoryFor(u.needs...) {
+	if u.fill == 0 || u.isOptional || h.hasMemoryFor(u.needs...) && !u.takesPlace(h, p.now) {
 		return false
 	}
 

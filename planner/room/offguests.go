@@ -1,6 +1,8 @@
 package room
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,8 +13,11 @@ import (
 	"headroom/planner/internal/risk"
 )
 
-// Guests that are off keep their places against new VMs and optional migrations, and count for the runway. They never
-// keep a drain or a failover from a host.
+// A guest that is off counts as allocated in its usual hours. Whatever goes to its host must fit beside it, and if its
+// host is lost, it needs a place on another one.
+
+// period is a time that counts from now. The zero value is the coming week.
+type period struct{ beginsIn, lasts time.Duration }
 
 // describeOffGuests returns Sheet.OffGuests.
 func describeOffGuests(h *planner.Host) longterm.OffGuests {
@@ -49,64 +54,118 @@ func dropStandbys(reports []*Sheet) []*Sheet {
 	return reports
 }
 
-func addRunning(growth *longterm.Growth, needs []*planner.Need) {
+// addGuests counts the hours in which running guests are off, and those in which guests that are off run.
+func addGuests(growth *longterm.Growth, needs []*planner.Need) {
 	for _, n := range needs {
-		if n.HugePageKiB == 0 {
+		switch {
+		case isOff(n):
+			growth.AddExpected(n.UsualHours, float64(n.UsualMemory))
+		case n.HugePageKiB == 0:
 			growth.AddRunning(n.UsualHours, float64(n.Memory))
 		}
 	}
 }
 
-// respectsPlaces reports whether kept memory is not free for a unit. An optional migration has its own check.
-func (u *unit) respectsPlaces() bool { return u.from == nil && !u.isReservation }
+func isOff(n *planner.Need) bool { return n.UsualMemory > 0 }
 
-// whyTakesPlace is whyKept for a new VM. A guest that starts in its own place takes nobody's, even if the places exceed the memory.
-func (u *unit) whyTakesPlace(h *host, now time.Time) string {
-	isOwn := func(g longterm.OffGuest) bool {
-		return strings.EqualFold(u.needs[0].Name, g.Name) && u.sumMemory() <= planner.MiB(g.MemoryMiB)
+// addPlaces completes a new host.
+func (h *host) addPlaces(now time.Time) {
+	if len(h.OffGuests) > 0 {
+		h.growth = sumGrowth([]*host{h})
+		h.kept = planner.MiB(h.growth.FindKept(now, longterm.Week).MemoryMiB)
 	}
-	if !u.respectsPlaces() || slices.ContainsFunc(h.OffGuests, isOwn) {
-		return ""
-	}
-	return h.whyKept(u.needs, now)
 }
 
-// whyKept says why some guests do not fit beside those that are off; empty: they do. A guest may take its own place.
-func (h *host) whyKept(needs []*planner.Need, now time.Time) string {
-	takesMemory := slices.ContainsFunc(needs, func(n *planner.Need) bool { return n.HugePageKiB == 0 && n.Memory > 0 })
-	if len(h.OffGuests) == 0 || !takesMemory {
-		return ""
+// listOffUnits returns the guests that are off as they need another host after the loss of theirs. Only their memory counts.
+func (c *Cluster) listOffUnits(h *host) (units []*unit) {
+	for i := range h.OffGuests {
+		guest := &h.OffGuests[i]
+		if guest.MemoryMiB == 0 {
+			continue
+		}
+
+		need := planner.Need{
+			VM:          planner.VMID(guest.ID),
+			Name:        guest.Name,
+			UsualHours:  &guest.Hours,
+			UsualMemory: planner.MiB(guest.MemoryMiB),
+			Profile:     planner.NewProfile(c.now, risk.Demand{risk.CPU: constantSeries(0)}),
+		}
+		u := h.newUnit(&VM{Need: need})
+		u.stays = guest.Stays
+		u.boots = true
+		if c.hasUnneededMemory {
+			c.basis.applyTo(u)
+		}
+		units = append(units, u)
+	}
+	return units
+}
+
+// findKept returns the memory that must stay free beside a unit on a host, for the guests that are off.
+func (u *unit) findKept(h *host, now time.Time) longterm.Kept {
+	hasOffGuests := h.growth != nil || slices.ContainsFunc(u.needs, isOff) || slices.ContainsFunc(h.added, isOff)
+	if !hasOffGuests {
+		return longterm.Kept{}
 	}
 
-	others := slices.DeleteFunc(slices.Clone(h.OffGuests), func(g longterm.OffGuest) bool {
-		return slices.ContainsFunc(needs, func(n *planner.Need) bool { return strings.EqualFold(n.Name, g.Name) })
-	})
 	var growth longterm.Growth
-	growth.AddOff(others)
-	addRunning(&growth, h.residents)
-	addRunning(&growth, needs)
-
-	kept := growth.FindKept(now, longterm.Week)
-	left := h.memoryLeft(0, needs...)
-	if kept.MemoryMiB == 0 || planner.MiB(kept.MemoryMiB) <= left {
-		return ""
+	if h.growth == nil {
+		addGuests(&growth, h.residents)
+	} else {
+		growth = *h.growth
+		addGuests(&growth, h.added)
 	}
-	return kept.Describe(others) + ", and only " + measure.Size(max(0, left)) + " would be left (a place ends when its guest is deleted, or after 8 days off)"
+
+	addGuests(&growth, u.needs)
+	if own := slices.IndexFunc(h.OffGuests, u.standsFor); own >= 0 {
+		growth.AddExpected(&h.OffGuests[own].Hours, -h.OffGuests[own].MemoryMiB)
+	}
+
+	return growth.FindKept(now.Add(u.stay.beginsIn), cmp.Or(u.stay.lasts, longterm.Week))
 }
 
-// findKept returns the memory that the host keeps for its guests that are off.
-func (h *host) findKept(now time.Time) planner.MiB {
-	if len(h.OffGuests) == 0 {
-		return 0
+// standsFor reports whether a unit is the request to start a guest that is off.
+func (u *unit) standsFor(guest longterm.OffGuest) bool {
+	return u.from == nil && len(u.needs) > 0 && strings.EqualFold(u.needs[0].Name, guest.Name)
+}
+
+// takesPlace reports whether a unit does not fit a host beside the guests that are off. A guest that starts in its own
+// place takes nobody's, even if the places exceed the memory.
+func (u *unit) takesPlace(h *host, now time.Time) bool {
+	kept := planner.MiB(u.findKept(h, now).MemoryMiB)
+	if kept == 0 {
+		return false
 	}
-	return planner.MiB(sumGrowth([]*host{h}).FindKept(now, longterm.Week).MemoryMiB)
+
+	takesMemory := func(n *planner.Need) bool { return isOff(n) || n.HugePageKiB == 0 && n.Memory > 0 }
+	isOwnPlace := func(g longterm.OffGuest) bool { return u.standsFor(g) && u.sumMemory() <= planner.MiB(g.MemoryMiB) }
+	if !slices.ContainsFunc(u.needs, takesMemory) || slices.ContainsFunc(h.OffGuests, isOwnPlace) {
+		return false
+	}
+
+	return kept > h.memoryLeft(0, u.needs...)
+}
+
+// describeTakenPlace says why takesPlace is true.
+func (u *unit) describeTakenPlace(h *host, now time.Time) string {
+	kept := u.findKept(h, now)
+	left := h.memoryLeft(0, u.needs...)
+
+	if n := u.needs[0]; isOff(n) {
+		needed, free := measure.Sizes(n.UsualMemory, max(0, left-planner.MiB(kept.MemoryMiB)+n.UsualMemory))
+		return fmt.Sprintf("is off, but usually needs %s of memory on %s, and %s are free then", needed, longterm.FormatTime(kept.At), free)
+	}
+
+	others := slices.DeleteFunc(slices.Clone(h.OffGuests), u.standsFor)
+	return kept.Describe(others) + ", and only " + measure.Size(max(0, left)) + " would be left"
 }
 
 func sumGrowth(hosts []*host) *longterm.Growth {
 	growth := &longterm.Growth{}
 	for _, h := range hosts {
 		growth.AddOff(h.OffGuests)
-		addRunning(growth, h.residents)
+		addGuests(growth, h.residents)
 	}
 	return growth
 }

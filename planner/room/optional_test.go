@@ -29,7 +29,7 @@ func TestOptionalDrainDoesNoHarm(t *testing.T) {
 		reports := reportsOf(a, b)
 		reports[1].Power.MaySleep = false
 		cluster := NewCluster(reports, a.CoreSpeed, policyWaiving(true), now)
-		request := DrainRequest{Host: a.ID, Lasts: DefaultAbsence}
+		request := DrainRequest{Host: a.ID, Lasts: planner.DefaultAbsence}
 		if m := cluster.PackDrain(request).Moves[0]; m.To == "" {
 			t.Errorf("%s: an operator's drain says %s", name, m.Why)
 		}

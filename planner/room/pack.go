@@ -215,6 +215,8 @@ type Move struct {
 	HostName    string
 	Why         string
 	IsContainer bool
+	// IsOff is true for a guest that is off, and needs a place in its usual hours.
+	IsOff bool
 	// IsBound says of a VM without a place that no amount of room would help: a rule or a device keeps it.
 	IsBound bool
 	// IsTied is true if these are its own, and allow no other host at all.
@@ -245,6 +247,7 @@ func (p *packing) listMigrations(isWanted func(*unit) bool) (migrations []Move, 
 		for _, n := range u.needs {
 			migration.VM, migration.Name = n.VM, n.Name
 			migration.IsContainer = n.Method == planner.MethodRestart
+			migration.IsOff = n.UsualMemory > 0
 			migrations = append(migrations, migration)
 		}
 	}

@@ -59,7 +59,7 @@ func (c *Cluster) packRequest(r Request, a *answers) *packing {
 func (p *packing) newRequestedUnit(n *planner.Need, reservedOn planner.HostID) *unit {
 	if reservedOn != "" {
 		isChosen := func(s *Sheet) bool { return s.ID == reservedOn }
-		return &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, tie: p.tieTo("it is for %s", isChosen), isReservation: true}
+		return &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, tie: p.tieTo("it is for %s", isChosen)}
 	}
 
 	if _, isPlaced := p.findPlaced(n); isPlaced {

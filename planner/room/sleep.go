@@ -151,7 +151,7 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 		return plan
 	}
 	s.packings++
-	d := c.packDrains([]DrainRequest{{Host: h.ID, Lasts: expectedSleep, IsOptional: s.mustPay}}, s.answers)[0]
+	d := c.packDrains([]DrainRequest{{Host: h.ID, Lasts: expectedSleep, IsOptional: s.mustPay, IsForSleep: true}}, s.answers)[0]
 	plan.Drain = d.plan
 	if plan.Why = plan.Drain.whyIncomplete(); plan.Why != "" {
 		return plan

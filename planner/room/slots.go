@@ -34,7 +34,7 @@ func CountSlots(s *Sheet, examples Examples, p planner.Policy, now time.Time) []
 		busy := &risk.Demand{risk.CPU: constantSeries(float64(class.VCPU))}
 		slot := planner.Slot{Why: s.Closed}
 		if s.Closed == "" {
-			slot = h.countSlots(append(demands, busy), countByMemory(h.memoryLeft(0), class), p.SlotProbability)
+			slot = h.countSlots(append(demands, busy), countByMemory(h.memoryLeft(0)-h.kept, class), p.SlotProbability)
 		}
 		slot.Class, slot.Until, slot.Horizon = class.Name, now.Add(slotTime), slotTime
 		out = append(out, slot)

@@ -3,6 +3,7 @@ package room
 import (
 	"slices"
 	"sort"
+	"time"
 
 	"headroom/planner"
 	"headroom/planner/internal/risk"
@@ -15,10 +16,11 @@ type spareCapacity struct {
 	traffic []trafficPeaks  // for each class
 	byHost  map[*Sheet][]int
 	total   []int
+	now     time.Time
 }
 
 func newSpareCapacity(c *Cluster, open []*host) *spareCapacity {
-	s := &spareCapacity{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses))}
+	s := &spareCapacity{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses)), now: c.now}
 	examples, mostFree := c.CollectExamples(), planner.MiB(0)
 	for _, h := range open {
 		mostFree = max(mostFree, h.memoryLeft(0))
@@ -48,6 +50,11 @@ func countByMemory(free planner.MiB, class planner.SlotClass) int {
 	return int(min(planner.MaxSlots, max(0, free/class.Memory+1e-9)))
 }
 
+// findFree leaves the places of the guests that are off, also of those that have failed over to the host.
+func (s *spareCapacity) findFree(h *host) planner.MiB {
+	return h.memoryLeft(0) - planner.MiB(new(unit).findKept(h, s.now).MemoryMiB)
+}
+
 // countFitting also leaves the bandwidth for the VMs that have failed over to the host.
 func (s *spareCapacity) countFitting(h *host, class, most int, arrived trafficPeaks) int {
 	isShort := func(i int) bool {
@@ -61,7 +68,7 @@ func (s *spareCapacity) countFitting(h *host, class, most int, arrived trafficPe
 		}
 		return false
 	}
-	if most = min(most, countByMemory(h.memoryLeft(0), s.classes[class])); most == 0 || !isShort(most-1) {
+	if most = min(most, countByMemory(s.findFree(h), s.classes[class])); most == 0 || !isShort(most-1) {
 		return most
 	}
 	return sort.Search(most-1, isShort)

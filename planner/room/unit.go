@@ -30,9 +30,10 @@ type unit struct {
 	isOptional bool
 	// keepsBackup keeps it from the hosts on which its backups would end.
 	keepsBackup bool
-	// tie restricts the hosts of a new VM. isReservation is true if it stands for a reservation, which may take a kept place.
-	tie           tie
-	isReservation bool
+	// stay is when it needs the other host.
+	stay period
+	// tie restricts the hosts of a new VM.
+	tie tie
 	// companion is a VM on another host that it must stay with; nil: there is none.
 	companion *planner.Need
 	// planned is where an earlier plan has sent it. It goes there if it can, and else to its home.
@@ -62,7 +63,7 @@ func (u *unit) updatePeaksAndSize() {
 	for r := range u.peaks {
 		u.peaks[r] = peakOf(&u.demand[r])
 	}
-	u.size = max(float64(u.sumMemory()/max(1, u.from.Memory)), u.peaks[risk.CPU]/u.from.load.Limits[risk.CPU])
+	u.size = max(float64((u.sumMemory()+u.needs[0].UsualMemory)/max(1, u.from.Memory)), u.peaks[risk.CPU]/u.from.load.Limits[risk.CPU])
 }
 
 func (u *unit) sumMemory() (sum planner.MiB) {
@@ -111,7 +112,7 @@ func (u *unit) joinWith(other *unit) *unit {
 	return &both
 }
 
-// listLostUnits returns all VMs of a host as they need another one after its loss.
+// listLostUnits returns the running VMs of a host as they need another one after its loss.
 func (c *Cluster) listLostUnits(h *host) []*unit {
 	units := c.listRunningUnits(h)
 	for _, u := range units {

@@ -3,12 +3,14 @@ package sites
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/history"
 )
 
 // ConsentResult is the ground truth about a ConsentSite.
@@ -32,6 +34,7 @@ func PlayConsentSite(t *testing.T, spec ConsentSite) (r ConsentResult) {
 		random := rand.New(rand.NewPCG(spec.Seed, 103))
 		judge := newCeilingJudge(p)
 
+		p.shutDownScheduledGuests(judge)
 		if spec.DrainsFirst {
 			source := p.Hosts[spec.Drained]
 			source.Drain(api.DrainRequest{Overcommit: true, Force: true})
@@ -44,6 +47,11 @@ func PlayConsentSite(t *testing.T, spec ConsentSite) (r ConsentResult) {
 			judge.watchUntil(begin.Add(spec.Turn / 2))
 			if spec.ReplacesGuests {
 				r.LostCS += p.replaceGuest(random, judge)
+			}
+
+			if spec.RestartsGuests {
+				p.refillHosts(judge)
+				r.LostCS += p.restartGuests(random, judge)
 			}
 
 			judge.watchUntil(begin.Add(spec.Turn - 2*time.Minute))
@@ -74,93 +82,87 @@ func (p *memoryPlay) restartAgents() {
 // replaceGuest deletes a guest, and starts an idle one of 4 GiB. It returns the CPU time that the deleted guest had lost.
 func (p *memoryPlay) replaceGuest(r *rand.Rand, judge *ceilingJudge) (lostCS float64) {
 	names := slices.Sorted(maps.Keys(judge.homes))
+	names = slices.DeleteFunc(names, func(name string) bool { return judge.offAt[name] != "" })
 	deleted := names[r.IntN(len(names))]
 	_, _, lostCS, _ = p.World.Work(deleted)
 	p.DestroyVM(deleted)
 	judge.noteDeletion(deleted)
 
 	host := p.Hosts[r.IntN(len(p.Hosts))]
-	guest := MemoryGuest{Name: "for-" + deleted, GiB: 4, PeakGiB: 1}
-	p.startGuest(host, guest, func(time.Duration) float64 { return 0.05 })
-	judge.homes[guest.Name] = host.Name
+	p.startGuest(host, MemoryGuest{Name: "for-" + deleted, GiB: 4, PeakGiB: 1}, idleDemand)
+	judge.noteCreation("for-"+deleted, host.Name)
 	return lostCS
 }
 
-// ceilingJudge checks each migration against what the operator has done. It reads the simulator, and no agent.
-type ceilingJudge struct {
-	play *memoryPlay
-	// homes has the host on which the operator has started each guest, and layout where it was last seen.
-	homes, layout map[string]string
-	deletions     []deletedGuest
+func idleDemand(time.Duration) float64 { return 0.05 }
 
-	exceeded     []string
-	highestRatio float64
+// refillHosts starts an idle guest in the memory that migrations have freed on each host.
+func (p *memoryPlay) refillHosts(judge *ceilingJudge) {
+	for _, h := range p.Hosts {
+		freed := math.Round(h.GiB * (judge.peaks[h.Name] - judge.findRatio(h.Name, judge.listPlaces())))
+		if freed < 4 {
+			continue
+		}
+
+		name := fmt.Sprint("refill-", len(p.guests))
+		p.startGuest(h, MemoryGuest{Name: name, GiB: min(freed, 16), PeakGiB: 1}, idleDemand)
+		judge.noteCreation(name, h.Name)
+	}
+	judge.watchUntil(time.Now().Add(30 * time.Second))
 }
 
-type deletedGuest struct {
-	name, home string
-	at         time.Time
+// restartGuests stops one guest of each host, and starts it again a minute later. It returns the CPU time that they had lost.
+func (p *memoryPlay) restartGuests(r *rand.Rand, judge *ceilingJudge) (lostCS float64) {
+	stopped := map[*Host]string{}
+	for _, h := range p.Hosts {
+		running := slices.DeleteFunc(h.ListVMs(), func(vm VMSpec) bool { return p.Where(vm.Name) != h.Name })
+		if len(running) == 0 {
+			continue
+		}
+
+		name := running[r.IntN(len(running))].Name
+		_, _, lost, _ := p.World.Work(name)
+		lostCS += lost
+		p.DestroyVM(name)
+		stopped[h] = name
+	}
+
+	judge.watchUntil(time.Now().Add(time.Minute))
+	for h, name := range stopped {
+		p.startGuest(h, p.guests[name], idleDemand)
+	}
+	return lostCS
 }
 
-// deletionDelay is how long a host may take to learn that one of its guests was deleted on another host.
-const deletionDelay = 90 * time.Second
-
-func newCeilingJudge(p *memoryPlay) *ceilingJudge {
-	return &ceilingJudge{play: p, homes: p.spec.listHomes(), layout: p.spec.listHomes()}
-}
-
-// acceptLayout skips the migrations that the operator has consented to.
-func (j *ceilingJudge) acceptLayout() { j.layout = j.play.World.Layout() }
-
-func (j *ceilingJudge) noteDeletion(name string) {
-	j.deletions = append(j.deletions, deletedGuest{name: name, home: j.homes[name], at: time.Now()})
-	delete(j.homes, name)
-}
-
-func (j *ceilingJudge) watchUntil(end time.Time) {
-	j.play.Await(time.Until(end), func() bool {
-		next := j.play.World.Layout()
-		for vm, to := range next {
-			if from := j.layout[vm]; from != "" && from != to {
-				j.judgeMigration(vm, from, to, next)
+// shutDownScheduledGuests ends the day of the guests that only run at certain hours.
+func (p *memoryPlay) shutDownScheduledGuests(judge *ceilingJudge) {
+	for _, h := range p.Hosts {
+		for _, vm := range h.ListVMs() {
+			if p.guests[vm.Name].IsScheduled {
+				h.shutDownVM(vm)
+				judge.offAt[vm.Name] = h.Name
 			}
 		}
-		maps.Copy(j.layout, next)
-		return false
-	})
+	}
+	judge.acceptLayout()
 }
 
-func (j *ceilingJudge) judgeMigration(vm, from, to string, layout map[string]string) {
-	ratio := j.findRatio(to, layout)
-	j.highestRatio = max(j.highestRatio, ratio)
-
-	own, source := j.findOperatorRatio(to), j.findOperatorRatio(from)
-	ceiling := max(1, source)
-	if own > 1 {
-		ceiling = max(own, source) + 0.1
-	}
-
-	if ratio > ceiling+1e-9 {
-		j.exceeded = append(j.exceeded, fmt.Sprintf("%s from %s raised %s to %.0f %%, above %.0f %%", vm, from, to, 100*ratio, 100*ceiling))
-	}
+func (h *Host) shutDownVM(vm VMSpec) {
+	h.removeVM(vm)
+	vm.IsOff = true
+	h.AddVM(vm)
 }
 
-func (j *ceilingJudge) findOperatorRatio(host string) float64 {
-	homes := maps.Clone(j.homes)
-	for _, guest := range j.deletions {
-		if time.Since(guest.at) < deletionDelay {
-			homes[guest.name] = guest.home
+// storeSchedule gives a guest the history of one that runs from 07:00 to 19:00. The sites begin at midnight.
+func (p *memoryPlay) storeSchedule(h *Host, name string) {
+	var points []history.Point
+	for at := time.Now().AddDate(0, 0, -8); at.Before(time.Now()); at = at.Add(5 * time.Minute) {
+		if hour := at.UTC().Hour(); hour >= 7 && hour < 19 {
+			points = append(points, history.Point{At: at, Mean: 0.05, P95: 0.05, Max: 0.05, N: 60})
 		}
 	}
-	return j.findRatio(host, homes)
-}
 
-func (j *ceilingJudge) findRatio(host string, layout map[string]string) float64 {
-	allocated := 0.0
-	for vm, at := range layout {
-		if at == host {
-			allocated += j.play.guests[vm].GiB
-		}
+	if err := h.Store.Import(history.Key{VM: name, Signal: history.CPUDemand}, points); err != nil {
+		p.T.Fatal(err)
 	}
-	return allocated / j.play.FindHost(host).GiB
 }

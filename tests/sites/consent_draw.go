@@ -18,6 +18,8 @@ type ConsentSite struct {
 	RestartsAgents bool
 	// ReplacesGuests lets the operator delete a guest during each overload, and start another on a random host.
 	ReplacesGuests bool
+	// RestartsGuests lets the operator fill the memory that migrations have freed, and restart a guest of each host.
+	RestartsGuests bool
 }
 
 // WithRecurringOverloads returns the site with an overload that passes from host to host, and no operator.
@@ -49,5 +51,18 @@ func DrawConsentSite(seed uint64) ConsentSite {
 	drawn.DrainsFirst = r.IntN(3) == 0
 	drawn.RestartsAgents = r.IntN(2) == 0
 	drawn.ReplacesGuests = r.IntN(2) == 0
+	drawn.RestartsGuests = r.IntN(4) > 0
+	if r.IntN(2) == 0 {
+		drawn.scheduleGuests(r)
+	}
 	return drawn
+}
+
+// scheduleGuests lets a third of the guests be off at night. The first guest of each host always runs.
+func (s *ConsentSite) scheduleGuests(r *rand.Rand) {
+	for _, h := range s.Hosts {
+		for i := 1; i < len(h.Guests); i++ {
+			h.Guests[i].IsScheduled = r.IntN(3) == 0
+		}
+	}
 }

@@ -54,6 +54,7 @@ func TestRandomSitesKeepTheirCeilings(t *testing.T) {
 			t.Parallel()
 			site := DrawConsentSite(seed)
 			site.DrainsFirst, site.RestartsAgents, site.ReplacesGuests = seed == 1, true, true
+			site.RestartsGuests = true
 
 			r := PlayConsentSite(t, site)
 

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -94,18 +95,25 @@ func (p *memoryPlay) startHosts() {
 
 func (p *memoryPlay) startGuests(index int, areBooting bool) {
 	guests := p.spec.Hosts[index].Guests
+	busy := slices.DeleteFunc(slices.Clone(guests), func(g MemoryGuest) bool { return g.IsScheduled })
 	demand := func(age time.Duration) float64 {
 		load := 0.2
 		if p.spec.isOverloaded(index, age) {
 			load = memoryOverload
 		}
-		return load * memoryHostCores / float64(len(guests))
+		return load * memoryHostCores / float64(len(busy))
 	}
 
 	for _, g := range guests {
 		if areBooting != (g.FillTime > 0) {
 			continue
 		}
+		if g.IsScheduled {
+			p.startGuest(p.Hosts[index], g, idleDemand)
+			p.storeSchedule(p.Hosts[index], g.Name)
+			continue
+		}
+
 		p.startGuest(p.Hosts[index], g, demand)
 		if !areBooting {
 			p.storeCycles(p.Hosts[index], &g, demand(0))

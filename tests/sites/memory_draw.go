@@ -49,6 +49,8 @@ type MemoryGuest struct {
 	Name string
 	// Its working set is PeakGiB at Phase of each cycle, and lower by the share Swing half a cycle later.
 	GiB, PeakGiB, Swing, Phase float64
+	// IsScheduled is true if it is idle, and only runs by day.
+	IsScheduled bool
 }
 
 func (g *MemoryGuest) findWorkingMiB(at time.Time) float64 {

@@ -98,9 +98,7 @@ func (s *Site) startAllAgents() {
 func (h *Host) shutDownVMs(prefix string) {
 	for _, vm := range h.ListVMs() {
 		if strings.HasPrefix(vm.Name, prefix) {
-			h.removeVM(vm)
-			vm.IsOff = true
-			h.AddVM(vm)
+			h.shutDownVM(vm)
 		}
 	}
 }
@@ -186,58 +184,6 @@ func TestGuestsThatRanOnlyTwiceKeepNoPlace(t *testing.T) {
 	})
 }
 
-func TestAnswersCountTheGuestsThatAreOff(t *testing.T) {
-	runSiteFrom(t, "advise", "01-11 18:55", func(s *Site) {
-		first := s.beginNight(8, 24)
-		s.Pass(2 * time.Minute)
-
-		c := Ask[api.Capacity](s.Hosts[1], "GET /capacity", nil)
-		warning := strings.Join(c.ExplainPeaks(), " ")
-		if !c.Fits || !strings.Contains(warning, "Warning: another 160 GiB of memory is usually needed on Wednesday at 07:00 for 5 guests") {
-			t.Errorf("N+1 fits: %v, with %q", c.Fits, warning)
-		}
-		if margin := c.Runway.Margin; margin.Memory > 0 {
-			t.Errorf("memory may grow by %.2f, although N+1 is not met by day", margin.Memory)
-		}
-
-		short, long := s.Hosts[1].AskDryRun("for_s=7200"), s.Hosts[1].AskDryRun("for_s=86400")
-		if !short.Fits || short.Comeback != nil || !long.Fits || !long.Comeback.IsShort() {
-			t.Errorf("a drain for the evening says %q, and one for a day %q", short.Explain(), long.Explain())
-		}
-
-		large := Ask[api.Placements](first, "POST /place", api.PlaceRequest{VCPUs: 2, MemoryMiB: 80 * gib}).VMs[0]
-		if large.Best.Host == "hv1" || !strings.Contains(formatJSON(large.Refused), "keeps 160 GiB for rds0") {
-			t.Errorf("place says %s", formatJSON(large))
-		}
-	})
-}
-
-func TestDrainAndReliefTakeAKeptPlace(t *testing.T) {
-	causes := map[string]func(*Site){
-		"drain": func(s *Site) { s.Hosts[1].Drain(api.DrainRequest{}) },
-		"relief": func(s *Site) {
-			s.Hosts[1].addLikeVMs(likeVMs{"batch", 2, 24, 96, 0, loadAlways(20)})
-			s.Pass(10 * time.Minute)
-		},
-	}
-	for name, cause := range causes {
-		t.Run(name, func(t *testing.T) {
-			runSiteFrom(t, "auto", "01-11 18:55", func(s *Site) {
-				first := s.addHostWith(32, 256, likeVMs{"rds", 7, 8, 32, 8, loadBetween(7, 19, 1)})
-				s.addHostWith(32, 256, likeVMs{"web", 1, 4, 48, 0, loadAlways(0.8)})
-				s.startAllAgents()
-				s.Pass(5 * time.Minute)
-				first.shutDownVMs("rds")
-
-				cause(s)
-				if len(first.ListVMs()) == 0 {
-					t.Errorf("the layout is %s", s.DescribeLayout())
-				}
-			})
-		})
-	}
-}
-
 // The guests of the night fit into the place of those of the day, and the others do not.
 func TestGuestsOfTheDayAndOfTheNightShareAPlace(t *testing.T) {
 	runSiteFrom(t, "auto", "01-11 18:55", func(s *Site) {
@@ -265,7 +211,7 @@ func TestGuestsOfTheDayAndOfTheNightShareAPlace(t *testing.T) {
 
 func TestMigratedGuestLeavesNoPlaceBehind(t *testing.T) {
 	runSiteFrom(t, "advise", "01-11 12:00", func(s *Site) {
-		first := s.addHostWith(32, 256, likeVMs{"dns", 1, 4, 8, 0, loadAlways(0.8)}, likeVMs{"db", 1, 8, 32, 8, loadAlways(1)})
+		first := s.addHostWith(32, 256, likeVMs{"dns", 1, 4, 8, 0, loadAlways(0.8)}, likeVMs{"db", 1, 8, 32, 8, loadBetween(7, 19, 1)})
 		second := s.addHostWith(32, 256)
 		s.startAllAgents()
 		s.Pass(5 * time.Minute)

@@ -101,7 +101,7 @@ func packDrain(hosts map[string]planner.Host) string {
 		sheets = append(sheets, room.NewSheet(h, nil, planner.DefaultPolicy(), now))
 	}
 
-	plan := room.NewCluster(sheets, 0, planner.DefaultPolicy(), now).PackDrain(room.DrainRequest{Host: "hv1", Lasts: room.DefaultAbsence})
+	plan := room.NewCluster(sheets, 0, planner.DefaultPolicy(), now).PackDrain(room.DrainRequest{Host: "hv1", Lasts: planner.DefaultAbsence})
 	return plan.Moves[0].HostName
 }
 

@@ -91,5 +91,6 @@ const consentMethod = "The guests of each host in turn need 125 % of its CPU for
 	"The first column plays the sites above that have 100 to 130 % allocated and 40 to 60 % used. " +
 	"In the second, none, one or all but one of the hosts are overcommitted, and half of the hosts run a job of 9 GiB during their overload. " +
 	"On a third of these sites the operator first drains a host with `--overcommit`, on half all agents restart before each overload, " +
-	"and on half guests are deleted and created. " +
-	"The judge knows from the simulator where the operator has started each guest, and calculates the ceilings from the installed memory."
+	"and on half guests are deleted and created. On three quarters the operator fills freed memory and restarts guests, " +
+	"and on half a third of the guests is off until the morning. " +
+	"The judge reads the simulator, and allows the most that the operator has had on a host at once. It counts guests that are off as allocated."

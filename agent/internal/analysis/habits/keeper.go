@@ -7,7 +7,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -41,7 +40,7 @@ type Options struct {
 	ListEntries func() []usage.Entry
 }
 
-// Keeper is safe for concurrent use. Only Run, ReceiveLoad and NoteDeparture use the store.
+// Keeper is safe for concurrent use. AddToHost and FindLoad do not use the store.
 type Keeper struct {
 	opts Options
 	// listed has the keys of the guests at the last complete round, and whether each ran. Only Run uses it.
@@ -70,6 +69,9 @@ type guest struct {
 	memoryMiB float64
 	// hasLeft is true if it migrated away when it last ran. What is defined here is then a standby.
 	hasLeft bool
+	// isReleased is true if an operator has released its place since it last ran.
+	isReleased bool
+	stays      string
 }
 
 // New returns a Keeper. It knows nothing before Run.
@@ -145,6 +147,7 @@ func (k *Keeper) learnGuests(ctx context.Context) {
 		}
 		k.setGuest(name, k.learnGuest(e, time.Now().In(k.opts.Location)))
 	}
+	k.noteTies(&v.Host)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -186,21 +189,45 @@ func (k *Keeper) AddToHost(h *planner.Host, others []platform.OtherGuest) {
 	for _, other := range others {
 		g := k.guests[newKey(other.Reference, other.Name)]
 		isOff := other.Kind == platform.GuestShutOff && g != nil && byID[planner.VMID(g.entry.ID)] != nil
-		if isOff && !other.IsTemplate && !g.hasLeft && g.habit.IfOff != nil {
-			off = append(off, longterm.OffGuest{ID: g.entry.ID, Name: other.Name, VCPUs: g.entry.LatestSize().VCPUs,
-				MemoryMiB: g.memoryMiB, Hours: *g.habit.IfOff, Load: g.load})
+		if isOff && !other.IsTemplate && g.keepsPlace() {
+			off = append(off, g.describePlace(other.Name))
 		}
 	}
 	h.OffGuests = longterm.NewOffGuests(off, time.Now())
 }
 
+func (g *guest) keepsPlace() bool { return g.habit.IfOff != nil && !g.hasLeft && !g.isReleased }
+
+func (g *guest) describePlace(name string) longterm.OffGuest {
+	return longterm.OffGuest{
+		ID:        g.entry.ID,
+		Name:      name,
+		VCPUs:     g.entry.LatestSize().VCPUs,
+		MemoryMiB: g.memoryMiB,
+		Hours:     *g.habit.IfOff,
+		Load:      g.load,
+		Until:     g.entry.LastSeen.Add(longterm.LapsesAfter).UTC(),
+		Stays:     g.stays,
+	}
+}
+
 // FindLoad returns the older load of a guest that is or just was on this host; nil: it is not known.
 func (k *Keeper) FindLoad(id string) *longterm.Load {
+	if g := k.findGuest(id); g != nil {
+		return g.load
+	}
+	return nil
+}
+
+// findGuest returns nil if nothing was learned of the guest.
+func (k *Keeper) findGuest(id string) *guest {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	guests := slices.Collect(maps.Values(k.guests))
-	if i := slices.IndexFunc(guests, func(g *guest) bool { return g.entry.ID == id }); i >= 0 {
-		return guests[i].load
+
+	for _, g := range k.guests {
+		if g.entry.ID == id {
+			return g
+		}
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"headroom/planner"
 )
 
-// Each guest has run for five days without a break before it was shut off.
+// Each guest has run by day for five days before it was shut off.
 func TestWhichGuestsKeepAPlace(t *testing.T) {
 	shutOff := platform.OtherGuest{Name: "rds", Reference: "100", Kind: platform.GuestShutOff}
 	template, renamed, namesake := shutOff, shutOff, shutOff
@@ -22,26 +22,36 @@ func TestWhichGuestsKeepAPlace(t *testing.T) {
 	namesake.Reference = "101"
 
 	for name, c := range map[string]struct {
-		defined  []platform.OtherGuest
-		offDays  int
-		hasPlace bool
+		defined                  []platform.OtherGuest
+		offDays                  int
+		neverStopped, isReleased bool
+		hasPlace                 bool
 	}{
 		"shut off":             {defined: []platform.OtherGuest{shutOff}, hasPlace: true},
 		"off for a week":       {defined: []platform.OtherGuest{shutOff}, offDays: 7, hasPlace: true},
 		"off for nine days":    {defined: []platform.OtherGuest{shutOff}, offDays: 9},
 		"renamed":              {defined: []platform.OtherGuest{renamed}, hasPlace: true},
 		"made a template":      {defined: []platform.OtherGuest{template}},
+		"never off before":     {defined: []platform.OtherGuest{shutOff}, neverStopped: true},
+		"released":             {defined: []platform.OtherGuest{shutOff}, isReleased: true},
 		"deleted":              {},
 		"replaced by its name": {defined: []platform.OtherGuest{namesake}},
 	} {
 		stoppedAt := time.Now().AddDate(0, 0, -c.offDays)
 		entry := usage.Entry{ID: "uuid", Name: "rds", Reference: "100", LastSeen: stoppedAt, Sizes: []usage.Size{{VCPUs: 2, MemoryMiB: 4096}}}
 		keeper := New(Options{
-			Store: storeFiveDays(t, entry), Logger: slog.New(slog.DiscardHandler), Location: time.UTC,
+			Store: storeFiveDays(t, entry, c.neverStopped), Logger: slog.New(slog.DiscardHandler), Location: time.UTC,
 			View:        func() *view.View { return &view.View{HasVMs: true, OtherGuests: c.defined} },
 			ListEntries: func() []usage.Entry { return []usage.Entry{entry} },
 		})
 		keeper.learnGuests(t.Context())
+		if c.isReleased {
+			if err := keeper.ReleasePlace(entry.ID); err != nil {
+				t.Fatal(err)
+			}
+			keeper = New(keeper.opts) // the agent restarts
+			keeper.learnGuests(t.Context())
+		}
 
 		var host planner.Host
 		keeper.AddToHost(&host, c.defined)
@@ -51,10 +61,12 @@ func TestWhichGuestsKeepAPlace(t *testing.T) {
 	}
 }
 
-func storeFiveDays(t *testing.T, e usage.Entry) Store {
+func storeFiveDays(t *testing.T, e usage.Entry, neverStopped bool) Store {
 	var points []history.Point
 	for at := e.LastSeen.AddDate(0, 0, -5); at.Before(e.LastSeen); at = at.Add(5 * time.Minute) {
-		points = append(points, history.Point{At: at, Mean: 1, P95: 1, Max: 1, N: 60})
+		if neverStopped || at.UTC().Hour() >= 7 {
+			points = append(points, history.Point{At: at, Mean: 1, P95: 1, Max: 1, N: 60})
+		}
 	}
 
 	store := &historytest.Store{}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,7 +12,9 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/internal/analysis/usage"
+	"headroom/internal/blocker"
 	"headroom/internal/longterm"
+	"headroom/planner"
 )
 
 // kindNote is that of the records with a note.
@@ -31,21 +34,60 @@ type note struct {
 	ReceivedLoad *longterm.Load `json:"received_load,omitempty"`
 	// LeftAt is when it last migrated away.
 	LeftAt time.Time `json:"left_at,omitzero"`
+	// ReleasedAt is when an operator last released its place.
+	ReleasedAt time.Time `json:"released_at,omitzero"`
+	// Stays is as in longterm.OffGuest.
+	Stays string `json:"stays,omitempty"`
 }
 
 // ReceiveLoad keeps what the last host of a guest knew, in this host's cores.
 func (k *Keeper) ReceiveLoad(id string, load *longterm.Load) {
-	k.changeNote(id, func(n *note) { n.ReceivedLoad = load })
+	_ = k.changeNote(id, func(n *note) { n.ReceivedLoad = load }) // the history reports its own failures
 }
 
 // NoteDeparture takes the place from a guest that has migrated away, by whichever tool.
 func (k *Keeper) NoteDeparture(id string) {
-	k.changeNote(id, func(n *note) { n.LeftAt = time.Now() })
+	_ = k.changeNote(id, func(n *note) { n.LeftAt = time.Now() }) // the history reports its own failures
 }
 
-func (k *Keeper) changeNote(id string, change func(*note)) {
+// ReleasePlace takes the place from a guest that is off, until it has run again.
+func (k *Keeper) ReleasePlace(id string) error {
+	if err := k.changeNote(id, func(n *note) { n.ReleasedAt = time.Now() }); err != nil {
+		return fmt.Errorf("store the release: %w", err)
+	}
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	for name, g := range k.guests {
+		if g.entry.ID == id {
+			released := *g
+			released.isReleased = true
+			k.guests[name] = &released
+		}
+	}
+	return nil
+}
+
+// noteTies stores what ties each running guest with usual hours to this host, because a guest that is off does not tell.
+func (k *Keeper) noteTies(h *planner.Host) {
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		stays := vm.FindBlockers(blocker.Failover).FormatFirst()
+		if stays == "" && vm.Policy.Pin != "" {
+			stays = "is pinned to its host"
+		}
+
+		g := k.findGuest(string(vm.ID))
+		if g != nil && g.habit.IfOff != nil && g.stays != stays {
+			_ = k.changeNote(g.entry.ID, func(n *note) { n.Stays = stays }) // the history reports its own failures
+		}
+	}
+}
+
+func (k *Keeper) changeNote(id string, change func(*note)) error {
 	if k.notes == nil {
-		return
+		return errors.New("the history keeps no notes")
 	}
 
 	k.noting.Lock()
@@ -53,10 +95,14 @@ func (k *Keeper) changeNote(id string, change func(*note)) {
 
 	n := k.readNote(id)
 	change(&n)
-	if value, err := json.Marshal(n); err == nil {
-		_ = k.notes.PutRecord(kindNote, time.Now(), id, value) // the history reports its own failures
+
+	value, err := json.Marshal(n)
+	if err != nil {
+		return err
 	}
-	k.Relearn(id)
+
+	defer k.Relearn(id)
+	return k.notes.PutRecord(kindNote, time.Now(), id, value)
 }
 
 // readNote returns an empty note if none can be read.
@@ -86,9 +132,11 @@ func (k *Keeper) learnGuest(e usage.Entry, now time.Time) *guest {
 
 	return &guest{
 		entry: e, learnedAt: now, memoryMiB: memoryMiB,
-		habit:   longterm.LearnHabit(samples, length, now),
-		load:    longterm.LearnLoad(samples, length, n.ReceivedLoad, now),
-		hasLeft: !e.IsRunning && n.LeftAt.Add(departureSlack).After(e.LastSeen),
+		habit:      longterm.LearnHabit(samples, length, now),
+		load:       longterm.LearnLoad(samples, length, n.ReceivedLoad, now),
+		hasLeft:    !e.IsRunning && n.LeftAt.Add(departureSlack).After(e.LastSeen),
+		isReleased: !e.IsRunning && n.ReleasedAt.After(e.LastSeen),
+		stays:      n.Stays,
 	}
 }
 

@@ -121,6 +121,9 @@ func newLosses(g *survey.Reports, losses []room.Loss) []api.Loss {
 		out[i].FitsAtMeasuredUse, out[i].Memory = l.FitsAtMeasuredUse, g.DescribeMemory(l.Host)
 		out[i].Hardware = g.DescribeHardware(l.Host)
 		for _, m := range l.Moves {
+			if m.IsOff {
+				out[i].VMs--
+			}
 			if m.IsContainer {
 				out[i].VMs--
 				out[i].Containers++

@@ -90,7 +90,7 @@ func (s *Keeper) answerExpect(ctx context.Context, from planner.HostID, r expect
 		if size += len(text); size > room.MaxExpectedBytes {
 			break
 		}
-		if o.IsOver(&h, now) || o.Need.Memory <= h.FreeMemoryFor(&asked.Need) {
+		if o.IsOver(&h, now) || o.Need.Memory <= h.FreeMemoryBesideOffGuests(&asked.Need, now) {
 			held, h = append(held, o), room.WithHolds(h, []room.Hold{o}, now)
 		}
 	}

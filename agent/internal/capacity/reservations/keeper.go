@@ -49,6 +49,8 @@ type Options struct {
 	Logger     *slog.Logger
 	// AwaitLeases returns when View has each lease that was admitted before the call.
 	AwaitLeases func(context.Context) error
+	// ReleasePlace takes the place from a guest of this host that is off.
+	ReleasePlace func(guestID string) error
 }
 
 // Keeper grants and releases reservations. It is safe for concurrent use.

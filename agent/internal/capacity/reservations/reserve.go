@@ -61,10 +61,14 @@ func (s *Keeper) newReservation(o *room.Hold, host string) api.Reservation {
 	return out
 }
 
-// Release ends a reservation of this host, or a slot that was ordered here.
+// Release ends a reservation of this host, the place of one of its guests, or a slot that was ordered here.
 func (s *Keeper) Release(ctx context.Context, name string) (api.Reservation, error) {
 	id, host := s.opts.ID, s.opts.Name
 	if _, isHere := s.book.find(name); !isHere {
+		if guest := findPlace(s.opts.View.Host().OffGuests, name); guest != nil {
+			return s.releasePlace(ctx, guest)
+		}
+
 		report, err := s.findHolder(ctx, name)
 		if err != nil {
 			return api.Reservation{}, err
@@ -78,7 +82,7 @@ func (s *Keeper) Release(ctx context.Context, name string) (api.Reservation, err
 	return s.newReservation(&o, host), nil
 }
 
-// findHolder returns the host that has a hold.
+// findHolder returns the host that has a hold or a place.
 func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, error) {
 	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{})
 	if err != nil {
@@ -92,6 +96,11 @@ func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, erro
 			}
 		}
 	}
+	for _, report := range g.Received {
+		if findPlace(report.OffGuests, name) != nil {
+			return report, nil
+		}
+	}
 	return nil, fmt.Errorf("reservation %q: %w%s%s", name, api.ErrNotFound, survey.DescribeUnreachable(g.Unreachable), names.Suggest(name, known))
 }
 
@@ -100,6 +109,9 @@ func (s *Keeper) Reservations(ctx context.Context) (api.Reservations, error) {
 	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.Unreachable}
 	for _, report := range g.Received {
+		for i := range report.OffGuests {
+			out.Items = append(out.Items, describePlace(&report.OffGuests[i], report.Name))
+		}
 		for i := range report.Expected {
 			out.Items = append(out.Items, s.newReservation(&report.Expected[i], report.Name))
 		}

@@ -40,5 +40,18 @@ func newPlannerOptions(request orders.Drain) planner.DrainOrder {
 		Forced: request.Force, WithDisks: request.WithDisks, Limits: request.Limits, RequestedAt: request.RequestedAt,
 		Offline: request.Offline, RestartContainers: request.RestartContainers, Overcommit: request.Overcommit,
 		ForSleep: request.ForSleep, IsAutomatic: request.IsAutomatic,
+		Lasts: findAbsence(request),
 	}
+}
+
+// findAbsence returns how long the VMs of a drain are expected to be away from now on. Those of a sleeping host do not return.
+func findAbsence(request orders.Drain) time.Duration {
+	left := time.Until(request.EndsAt())
+	switch {
+	case request.ForSleep:
+		return week
+	case left > 0:
+		return left
+	}
+	return planner.DefaultAbsence
 }
