@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/guestfindings"
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/resource"
 	"headroom/agent/internal/thishost/view"
@@ -24,6 +25,7 @@ func (a *Agent) listBlockers(v *vms.VM) blocker.List {
 			list = list.Add(blocker.New(blocker.CannotMigrate, disks.String()+". "+why))
 		}
 	}
+	list = list.Add(guestfindings.HoldForTerraform(dom, a.accepted))
 	if dom.State == platform.ShutOff { // the others concern a guest that runs
 		return list
 	}

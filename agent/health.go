@@ -12,12 +12,14 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/guestfindings"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/health/notify"
 	"headroom/agent/internal/health/notify/target"
 	"headroom/agent/internal/safety"
 	"headroom/agent/internal/support/freespace"
 	"headroom/agent/internal/thishost/view"
+	"headroom/agent/names"
 	"headroom/agent/platform"
 	"headroom/internal/ruletext"
 	"headroom/planner"
@@ -133,6 +135,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 	found := slices.Concat(c.brokenRules, contention, findLowMemory(now), c.findBlockedRelief(now), c.findProtectionGaps(),
 		c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs(), health.FindLowLocalPools(a.describeStorage()))
 	found = append(found, c.findHungVMs(now)...)
+	found = append(found, findTerraformHolds(now)...)
 	if len(contention) > 0 {
 		found = append(found, c.findReliefAboveCeiling(now)...)
 	}
@@ -190,6 +193,15 @@ func (c *hostChecker) findTiedVMs() (found findings) {
 	if count.Tied > 0 && !c.a.config().Planner.WaivesFailover {
 		text := fmt.Sprintf("%d of its VMs cannot fail over because of a pin, a host rule, anti-affinity, or local disks or devices", count.Tied)
 		found.add(health.VMTiedToHost, text)
+	}
+	return found
+}
+
+// findTerraformHolds uses a code that release 0.9.0 knows, because that would show a new one as a warning.
+func findTerraformHolds(now *view.View) (found findings) {
+	if held := guestfindings.ListHeldForTerraform(now.Host.VMs); len(held) > 0 {
+		text := fmt.Sprintf("it holds %d of its guests for Terraform, which can recreate a migrated guest: %s", len(held), names.ListFew(held))
+		found.addAbout(health.VMTiedToHost, health.SubjectTerraform, text)
 	}
 	return found
 }

@@ -59,7 +59,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	case !ok:
 		return fmt.Errorf("%s is not on this host any more, or has been started or stopped", vm.Name)
 	}
-	if err := a.recheckGuest(&vm, &dom, d.Cause, operator); err != nil {
+	if err := a.recheckGuest(&vm, &dom, to, d.Cause, operator); err != nil {
 		a.requestInventory()
 		if vm.Method == planner.MethodOffline {
 			a.drainer.RelistOfflineGuests()
@@ -157,12 +157,14 @@ func (a *Agent) newOfflineService() *offline.Service {
 }
 
 // recheckGuest returns an error if a guest that has just been read again must not migrate as it was decided.
-func (a *Agent) recheckGuest(asked *planner.VM, dom *platform.Domain, cause planner.Cause, operator string) error {
+func (a *Agent) recheckGuest(asked *planner.VM, dom *platform.Domain, to []planner.HostID, cause planner.Cause, operator string) error {
 	if operator != "" {
 		cause = planner.CauseManual
 	}
 
 	current := a.describeCurrent(dom)
+	current.Home = asked.Home
+	current.AllowReturn(to)
 	if err := checkStart(asked, &current, cause); err != nil {
 		return err
 	}

@@ -30,6 +30,13 @@ func (vm *VM) FindBlockers(cause blocker.Cause) blocker.List {
 	return vm.ListBlockers().Filter(blocker.Request{Cause: cause, WithDisks: vm.MovesDisks})
 }
 
+// AllowReturn removes the hold for Terraform if the VM is to go nowhere but to the host that it has left in a drain.
+func (vm *VM) AllowReturn(to []HostID) {
+	if len(to) == 1 && to[0] == vm.Home.Host {
+		vm.SetBlockers(vm.ListBlockers().Without(blocker.Terraform))
+	}
+}
+
 // MigrationRefusals lists the reasons why the planner cannot migrate a VM at all now.
 func (vm *VM) MigrationRefusals() []Refusal { return RefuseBlockers(vm.FindBlockers(blocker.Follow)) }
 

@@ -28,11 +28,26 @@ type AcceptRequest struct {
 	Reason  string `json:"reason,omitempty"`
 }
 
+// TerraformAcceptRequest concerns all guests that are held for Terraform.
+type TerraformAcceptRequest struct {
+	Reason string `json:"reason,omitempty"`
+	// Remove ends the acceptances of all those guests.
+	Remove bool `json:"remove,omitempty"`
+}
+
+// TerraformAcceptances are those that one host has stored or removed for a TerraformAcceptRequest.
+type TerraformAcceptances struct {
+	Acceptances []Acceptance `json:"acceptances"`
+	// Silent are the hosts whose guests may be missing.
+	Silent []SilentHost `json:"silent"`
+}
+
 // acceptanceSource is a Source that keeps accepted findings.
 type acceptanceSource interface {
 	Acceptances() []Acceptance
 	AcceptFinding(AcceptRequest) (Acceptance, error)
 	RemoveAcceptance(AcceptRequest) (Acceptance, error)
+	AcceptTerraform(context.Context, TerraformAcceptRequest) (TerraformAcceptances, error)
 	ListFindings(context.Context) (ClusterFindings, error)
 }
 
@@ -59,6 +74,13 @@ var acceptanceRoutes = []route{{
 	handler: answerBody(func(s acceptanceSource, _ *http.Request, req AcceptRequest) (Acceptance, error) {
 		return s.RemoveAcceptance(req)
 	}),
+}, {
+	pattern: "POST /acceptances/terraform", access: forOperators, audit: "accept-terraform",
+	id: "acceptTerraform", summary: "Let all guests that are now held for Terraform leave this host",
+	failures: []int{400, 409},
+	handler: answerBody(func(s acceptanceSource, r *http.Request, req TerraformAcceptRequest) (TerraformAcceptances, error) {
+		return s.AcceptTerraform(r.Context(), req)
+	}),
 }}
 
 // Acceptances lists the findings that are accepted on one host.
@@ -74,4 +96,9 @@ func (c *Client) AcceptFinding(ctx context.Context, req AcceptRequest) (Acceptan
 // RemoveAcceptance removes an acceptance from one host.
 func (c *Client) RemoveAcceptance(ctx context.Context, req AcceptRequest) (Acceptance, error) {
 	return sendCommand[Acceptance](ctx, c, http.MethodPost, "/acceptances/delete", req)
+}
+
+// AcceptTerraform accepts on one host all guests of the cluster that are held for Terraform. Later guests are not covered.
+func (c *Client) AcceptTerraform(ctx context.Context, req TerraformAcceptRequest) (TerraformAcceptances, error) {
+	return sendCommand[TerraformAcceptances](ctx, c, http.MethodPost, "/acceptances/terraform", req)
 }

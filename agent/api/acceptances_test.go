@@ -15,3 +15,7 @@ func (*fakeSource) ListFindings(context.Context) (ClusterFindings, error) {
 	state := HostFinding{Host: "hv1", State: FindingLapsed, Lapse: LapseChanged, Acceptance: &testAcceptance}
 	return ClusterFindings{Findings: []GuestFinding{{Guest: "web", Finding: "device:abc", Hosts: []HostFinding{state}}}, Silent: []SilentHost{}}, nil
 }
+
+func (*fakeSource) AcceptTerraform(context.Context, TerraformAcceptRequest) (TerraformAcceptances, error) {
+	return TerraformAcceptances{Acceptances: []Acceptance{testAcceptance}, Silent: []SilentHost{}}, nil
+}

@@ -22,11 +22,12 @@ type Mode struct {
 	Terraform *TerraformNotice `json:"terraform,omitempty"`
 }
 
-// TerraformNotice is a reminder that Terraform can recreate a migrated guest. A host sends it if the tags or notes of a running guest
-// name Terraform or OpenTofu, and otherwise until its first migration by a drain or by the planner.
+// TerraformNotice names the running guests that stay on their host, because Terraform can recreate a migrated guest.
 type TerraformNotice struct {
 	Guests []string `json:"guests,omitempty"` // the first few of those guests
 	Count  int      `json:"count"`            // of all those guests
+	// AreHeld is absent from the notice of release 0.9.0, which migrates those guests.
+	AreHeld bool `json:"held,omitempty"`
 }
 
 // LoweredMode says why a host only advises, although a higher mode was set.

@@ -12,7 +12,6 @@ import (
 
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
-	"headroom/internal/terraform"
 )
 
 // parseDomain parses the description of a domain. If headroom's metadata is malformed, the
@@ -60,7 +59,7 @@ func parseDomain(text string) (Domain, error) {
 			d.AddBlocker(blocker.New(blocker.TiedToHost, manager+" manages it").WithRemedy("move it with " + manager))
 		}
 	}
-	d.NamesTerraform = terraform.IsNamedIn(x.Title, x.Description) || x.Metadata != nil && terraform.IsNamedIn(x.Metadata.XML)
+	d.Terraform = readTerraform(&x)
 	readHardware(&d, &x)
 	readPlacement(&d, &x)
 	if x.Devices != nil {

@@ -86,14 +86,16 @@ func TestVMsOfOtherManagersStay(t *testing.T) {
 
 func TestTerraformIsFoundInNotesAndMetadata(t *testing.T) {
 	for element, want := range map[string]bool{
-		"<title>made by OpenTofu</title>":                                    true,
-		"<description>Managed by Terraform</description>":                    true,
-		`<metadata><s:tool xmlns:s="urn:site">terraform</s:tool></metadata>`: true,
-		"<description>made by hand</description>":                            false,
+		"<title>made by OpenTofu</title>":                                                                           true,
+		"<description>Managed by Terraform</description>":                                                           true,
+		`<metadata><s:tool xmlns:s="urn:site">terraform</s:tool></metadata>`:                                        true,
+		"<description>Terraform, headroom-may-migrate</description>":                                                false,
+		`<metadata><vm xmlns="urn:headroom:1"><policy><partner>terraform-runner</partner></policy></vm></metadata>`: false,
+		"<description>made by hand</description>":                                                                   false,
 	} {
 		d, err := parseDomain("<domain type='kvm'><name>terraform-runner</name>" + element + "</domain>")
-		if err != nil || d.NamesTerraform != want {
-			t.Errorf("%s: %t, %v", element, d.NamesTerraform, err)
+		if sign := d.Terraform.FindHoldingSign(); err != nil || (sign != "") != want {
+			t.Errorf("%s: %q, %v", element, sign, err)
 		}
 	}
 }

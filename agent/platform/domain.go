@@ -89,8 +89,8 @@ type Domain struct {
 	Reference string
 	// Alias is a second name for rules: the configured one if another guest has the same, or else one that no other guest has.
 	Alias string
-	// NamesTerraform means that its tags or notes mention Terraform or OpenTofu.
-	NamesTerraform bool `json:"-"`
+	// Terraform says whether that program would replace the guest after a migration.
+	Terraform Terraform `json:"-"`
 	// IsUnderHA is true if the manager's HA carries out its migrations.
 	IsUnderHA bool
 	// AppearedAt is when it began to run here without a migration by headroom; zero if that was before the agent's start.

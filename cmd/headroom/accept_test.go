@@ -22,6 +22,9 @@ func TestAcceptancesAreListedAndAudited(t *testing.T) {
 		{"accept --json --cluster", `"lapse": "no_guest"`, false},
 		{"accept db2 " + id, "is accepted for plex", true},
 		{"audit", id, false},
+		{"accept --terraform", "No guest is held for Terraform.", false},
+		{"accept --terraform --remove", "No guest of Terraform was accepted.", false},
+		{"accept --terraform plex", "takes neither a guest", true},
 		{"accept --remove plex " + id, "Removed the acceptance", false},
 		{"accept --remove plex " + id, "not found", true},
 	} {

@@ -10,10 +10,15 @@ import (
 	"headroom/agent/api"
 )
 
-const guide = "/usr/share/doc/headroom/guide/terraform.md"
+// Guide is the installed page that says how to prepare a guest.
+const Guide = "/usr/share/doc/headroom/guide/terraform.md"
 
-// Hint is the advice for a site in which no guest names Terraform.
-const Hint = "If Terraform or Ansible manages guests, read " + guide + ": their next run can recreate a migrated guest."
+// Hint is the advice of an installation. It is for the guests that show no sign, which headroom cannot hold.
+const Hint = "If Terraform or Ansible manages guests, read " + Guide + ": their next run can recreate a migrated guest."
+
+// Consent is the word with which an owner lets a guest migrate. It has no dot after "headroom", because release 0.9.0
+// takes each such tag or key for a rule, and does not migrate a guest with a rule that it does not know.
+const Consent = "headroom-may-migrate"
 
 // maxNames is how many guests a notice and a sentence name.
 const maxNames = 5
@@ -26,31 +31,33 @@ func IsNamedIn(texts ...string) bool {
 	})
 }
 
-// NewNotice names the first few guests, and counts all.
+// NewNotice names the first few of the guests that are held, and counts all.
 func NewNotice(guests []string) *api.TerraformNotice {
 	sorted := slices.Sorted(slices.Values(guests))
-	return &api.TerraformNotice{Guests: sorted[:min(len(sorted), maxNames)], Count: len(sorted)}
+	return &api.TerraformNotice{Guests: sorted[:min(len(sorted), maxNames)], Count: len(sorted), AreHeld: true}
 }
 
-// Advise returns one line for the notices of some hosts, or "". Unless a guest is named, each host must have sent a notice.
+// Advise returns one line about the guests in the notices of some hosts, or "" if they name none.
 func Advise(notices ...*api.TerraformNotice) string {
 	var guests []string
 	count := 0
+	areHeld := true
 	for _, notice := range notices {
-		if notice != nil {
+		if notice != nil && notice.Count > 0 {
 			guests = append(guests, notice.Guests...)
 			count += notice.Count
+			areHeld = areHeld && notice.AreHeld
 		}
 	}
 
 	switch {
-	case len(guests) > 0:
-		return "Terraform or OpenTofu is named in the tags or notes of " + listGuests(guests, count) +
-			". Its next apply can recreate a migrated guest: read " + guide + "."
-	case len(notices) == 0 || slices.Contains(notices, nil):
+	case len(guests) == 0:
 		return ""
+	case areHeld:
+		return "Held for Terraform, which can recreate a migrated guest: " + listGuests(guests, count) + ". To consent, read " + Guide + "."
 	}
-	return Hint
+	return "Terraform or OpenTofu is named in the tags or notes of " + listGuests(guests, count) +
+		". Its next apply can recreate a migrated guest: read " + Guide + "."
 }
 
 func listGuests(guests []string, count int) string {

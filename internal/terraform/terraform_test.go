@@ -25,18 +25,18 @@ func TestAdviceNamesFewGuestsOfAllHosts(t *testing.T) {
 	}
 
 	got := Advise(many, nil, NewNotice([]string{"a"}), NewNotice(nil))
-	if !strings.Contains(got, " of a, b, c, d, e and 3 more. ") {
+	if !strings.Contains(got, ": a, b, c, d, e and 3 more. ") {
 		t.Errorf("the advice is %q", got)
 	}
 }
 
-func TestHintEndsOnceAHostHasMigrated(t *testing.T) {
-	unused := NewNotice(nil)
-	if got := Advise(unused, unused); got != Hint {
-		t.Errorf("a new cluster gets %q", got)
+func TestOnlyGuestsThatAreHeldAreCalledHeld(t *testing.T) {
+	released := &api.TerraformNotice{Guests: []string{"db"}, Count: 1}
+	if got := Advise(NewNotice([]string{"web"}), released); strings.Contains(got, "Held") || !strings.Contains(got, "db, web") {
+		t.Errorf("with a host of release 0.9.0: %q", got)
 	}
 
-	for _, notices := range [][]*api.TerraformNotice{{unused, nil}, {nil}, {}} {
+	for _, notices := range [][]*api.TerraformNotice{{{}, {}}, {nil}, {}} {
 		if got := Advise(notices...); got != "" {
 			t.Errorf("%v gets %q", notices, got)
 		}

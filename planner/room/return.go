@@ -32,10 +32,21 @@ func NeedToReturn(vm *planner.VM, h *planner.Host, now time.Time) planner.Need {
 // RefuseReturn lists the reasons against the return of a VM to the host that has made an offer. It
 // need not gain anything, but must not raise the risk of both hosts by more than the price of a move.
 func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p planner.Policy) []planner.Refusal {
-	if blockers := vm.FindBlockers(blocker.Return); len(blockers) > 0 || vm.Method != planner.MethodLive {
+	vm = new(*vm)
+	vm.AllowReturn([]planner.HostID{offer.Host})
+
+	blockers := vm.FindBlockers(blocker.Return)
+	if hold, isHeld := vm.ListBlockers().Find(blocker.Terraform); isHeld { // it would only make way
+		blockers = blockers.Add(hold)
+	}
+	if len(blockers) > 0 || vm.Method != planner.MethodLive {
 		return append(planner.RefuseBlockers(blockers), offer.Refusals...)
 	}
 	source, home := *h, *offer
+	source.VMs = slices.Clone(h.VMs)
+	if i := slices.IndexFunc(source.VMs, func(listed planner.VM) bool { return listed.ID == vm.ID }); i >= 0 {
+		source.VMs[i].AllowReturn([]planner.HostID{offer.Host}) // the evaluation takes the VM from this list
+	}
 	source.Thresholds, home.Thresholds = planner.Thresholds{}, planner.Thresholds{} // they refuse nothing
 	source.Channels, home.Channels = planner.Channels{}, planner.Channels{}
 	source.TrafficLimits, home.TrafficLimits = planner.Traffic{}, planner.Traffic{}

@@ -128,7 +128,7 @@ var onlyImports = map[string][]string{
 		"headroom/agent/units", commandParts + "text/historytext", commandParts + "allhosts", "headroom/internal/approval", "headroom/internal/natural",
 		"headroom/internal/storagetext", "headroom/internal/agentless", "headroom/internal/rulekind", "headroom/internal/ruletext",
 		"headroom/internal/rebootcheck", "headroom/internal/verdict", "headroom/internal/incidenttext", "headroom/internal/projection",
-		"headroom/internal/terraform", "headroom/agent/names"},
+		"headroom/agent/names"},
 	"internal/incidenttext": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/plural"},
 	"internal/projection":   {},
 	"internal/rulekind":     {},

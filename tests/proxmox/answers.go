@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -99,6 +100,9 @@ func (c *Cluster) listTasks(r *request) (any, error) {
 			continue
 		}
 		if r.Form.Has("typefilter") && r.FormValue("typefilter") != t.kind || t.status != "" && r.FormValue("source") == "active" {
+			continue
+		}
+		if !strings.Contains(strings.ToLower(t.user), strings.ToLower(r.FormValue("userfilter"))) {
 			continue
 		}
 		if o := t.describe(); t.status != "" {

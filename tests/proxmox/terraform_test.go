@@ -16,7 +16,7 @@ import (
 func TestModeAutoAndDrainsNameTheGuestsOfTerraform(t *testing.T) {
 	simulate(t, equalNodes[:2], func(s *simulation) {
 		s.failOn(s.addContainer(dns, func(g *guest) { g.config["hostname"], g.config["description"] = "dns", "Made by OpenTofu" }))
-		s.startVMsWith(object{"tags": "terraform;ubuntu"}, object{"description": "Managed by Terraform."}, object{"tags": "ubuntu"})
+		s.startVMsWith(object{"tags": "terraform;ubuntu"}, object{"description": "Managed by Terraform"}, object{"tags": "ubuntu"})
 		client := s.clientOf("h0")
 
 		mode, errMode := client.SetMode(s.ctx, "auto")
@@ -31,19 +31,16 @@ func TestModeAutoAndDrainsNameTheGuestsOfTerraform(t *testing.T) {
 	})
 }
 
-func TestOnlyTheFirstDrainMentionsTerraformWithoutItsGuests(t *testing.T) {
+func TestDrainWithoutGuestsOfTerraformDoesNotMentionIt(t *testing.T) {
 	simulate(t, equalNodes[:2], func(s *simulation) {
-		s.startVMsWith(object{})
-		client := s.clientOf("h0")
+		s.startVMsWith(object{}, object{"description": "Managed by Terraform."})
 
-		first, errFirst := client.OrderDrain(s.ctx, api.DrainRequest{})
-		time.Sleep(2 * time.Minute)
-		second, errSecond := client.OrderDrain(s.ctx, api.DrainRequest{})
-		s.failOn(cmp.Or(errFirst, errSecond))
-
-		if first.Terraform == nil || first.Terraform.Count > 0 || second.Terraform != nil {
-			t.Errorf("the notices are %+v and %+v", first.Terraform, second.Terraform)
+		drain, err := s.clientOf("h0").OrderDrain(s.ctx, api.DrainRequest{})
+		s.failOn(err)
+		if drain.Terraform != nil {
+			t.Errorf("the notice is %+v", drain.Terraform)
 		}
+		s.expectNodes(5*time.Minute, "h1", "h1")
 	})
 }
 

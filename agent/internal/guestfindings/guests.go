@@ -89,6 +89,10 @@ func (s *Service) describeGuests(domains []platform.Domain) (guests []guest) {
 			g.Claims = append(g.Claims, planner.Claim(claim))
 		}
 
+		if dom.Terraform.FindHoldingSign() != "" {
+			g.Claims = append(g.Claims, planner.Claim(terraformClaim))
+		}
+
 		// A driver that has yet to read a guest's settings says so as its job.
 		g.IsUnchecked = dom.Incoming || dom.Job != "" && len(dom.Hardware.Claims) == 0
 		if measureJSON(g) > maxPageBytes {

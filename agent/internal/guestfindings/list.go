@@ -92,7 +92,7 @@ func (s *Service) List(ctx context.Context) (api.ClusterFindings, error) {
 	rows = append(rows, l.listUnused()...)
 
 	slices.SortStableFunc(rows, func(a, b api.GuestFinding) int { return natural.Compare(a.Guest, b.Guest) })
-	return api.ClusterFindings{Findings: rows, Silent: l.listSilent()}, nil
+	return api.ClusterFindings{Findings: rows, Silent: listSilent(l.guests, l.permissions)}, nil
 }
 
 // askAllForPermissions returns a reply for each host of guests. It does not wait again for one that has not answered.
@@ -160,11 +160,14 @@ func (l *listing) judgeOnHost(c *candidate, reply *hosts.Reply[permissions]) api
 	return state
 }
 
-// listSilent returns the hosts of which something is missing.
-func (l *listing) listSilent() []api.SilentHost {
+// listSilent returns the hosts of which something is missing. permissions is nil if they were not asked for those.
+func listSilent(guests hosts.Replies[page[guest]], permissions hosts.Replies[permissions]) []api.SilentHost {
 	silent := []api.SilentHost{}
-	for i, reply := range l.guests {
-		missing := cmp.Or(reply.Missing, l.permissions[i].Missing)
+	for i, reply := range guests {
+		missing := reply.Missing
+		if missing == nil && permissions != nil {
+			missing = permissions[i].Missing
+		}
 		problem := cmp.Or(reply.Answer.Problem, describeUnchecked(reply.Answer.Items))
 
 		if missing != nil {

@@ -50,7 +50,7 @@ func New(o Options) *Service {
 
 // Accept lets one guest migrate to this host despite one finding.
 func (s *Service) Accept(ctx context.Context, request api.AcceptRequest) (api.Acceptance, error) {
-	if s.opts.Accepted.HasSeen(request) || !accepted.IsID(request.Finding) {
+	if !accepted.IsID(request.Finding) {
 		return s.opts.Accepted.Accept(request, accepted.Report{})
 	}
 	return s.opts.Accepted.Accept(request, s.gatherReport(ctx, request.Guest))
@@ -76,7 +76,7 @@ func (s *Service) gatherReport(ctx context.Context, nameOrID string) accepted.Re
 	defer cancel()
 
 	replies := s.askForGuests(ctx)
-	report := accepted.Report{GuestID: resolveGuest(replies, nameOrID)}
+	report := accepted.Report{GuestID: resolveGuest(replies, nameOrID), Guests: listGuests(replies)}
 	for _, c := range s.listCandidates(replies) {
 		report.Findings = append(report.Findings, c.Finding)
 	}
@@ -97,4 +97,13 @@ func resolveGuest(replies hosts.Replies[page[guest]], nameOrID string) (id plann
 		}
 	}
 	return id
+}
+
+func listGuests(replies hosts.Replies[page[guest]]) (guests []accepted.Guest) {
+	for _, reply := range replies {
+		for _, g := range reply.Answer.Items {
+			guests = append(guests, accepted.Guest{ID: g.ID, Name: g.Name, Host: reply.Host.Name})
+		}
+	}
+	return guests
 }

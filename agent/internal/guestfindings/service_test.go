@@ -85,3 +85,22 @@ func TestOnlyTheOwnHostDecidesOnAReturn(t *testing.T) {
 	s.hv1.sharedFile = file.Value
 	expectCommands(0)
 }
+
+func TestAcceptanceIsNotBoundToANamesake(t *testing.T) {
+	s := newTestSite(t)
+	namesake := newGuest("plex", newGPU("01"))
+	namesake.ID = "id-other"
+	s.hv2.running = []platform.Domain{newGuest("plex")}
+	s.hv3.running = []platform.Domain{namesake}
+	request := newRequest(namesake)
+
+	_, err := s.hv1.Accept(t.Context(), request)
+	if !errors.Is(err, api.ErrInvalid) || !strings.Contains(err.Error(), "`headroom accept id-other "+request.Finding+"`") {
+		t.Errorf("by the name: %v", err)
+	}
+
+	request.Guest = "id-other"
+	if got := s.accept(s.hv1, request); got.GuestID != "id-other" || got.Guest == "plex" {
+		t.Errorf("by the UUID: %+v", got)
+	}
+}

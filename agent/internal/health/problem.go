@@ -10,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/internal/shell"
+	"headroom/internal/terraform"
 	"headroom/internal/voting"
 	"headroom/planner"
 )
@@ -64,6 +65,11 @@ var failoverRemedies = map[string]string{
 	api.SubjectHACrowding: api.HACrowdingRemedy,
 }
 
+// SubjectTerraform is the subject of VMTiedToHost for the guests that are held for Terraform.
+const SubjectTerraform = "terraform"
+
+const terraformRemedy = "to let them migrate, prepare them as " + terraform.Guide + " says; if all are prepared, run `headroom accept --terraform`"
+
 func (p Problem) renderForAPI() api.HealthProblem {
 	kind := p.Code.findKind()
 	host := cmp.Or(plainWord.FindString(p.Host), "the host")
@@ -73,6 +79,9 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	}
 	if p.Code == FailoverLost {
 		kind.remedy = cmp.Or(failoverRemedies[p.Subject], kind.remedy)
+	}
+	if p.Code == VMTiedToHost && p.Subject == SubjectTerraform {
+		kind.remedy = terraformRemedy
 	}
 	if p.Code == HostUnreachable && p.Subject == subjectIsolated {
 		kind.remedy = isolationRemedy

@@ -8,7 +8,6 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
-	"headroom/internal/terraform"
 )
 
 // modeSwitch shows the modes of the hosts, and offers the others to an operator.
@@ -42,15 +41,14 @@ func newModeSwitch(c *api.Cluster, reach actions.Reach) modeSwitch {
 // autoPreview is what mode auto would do now.
 type autoPreview struct {
 	historytext.Plan
-	Cards     []stepCard
-	More      int
-	Gap       gap
-	Terraform string
+	Cards []stepCard
+	More  int
+	Gap   gap
 }
 
 func (s *Server) previewAuto(ctx context.Context) *autoPreview {
 	const maxCards = 10
-	preview := &autoPreview{Terraform: terraform.Hint}
+	preview := &autoPreview{}
 	plan, err := s.plans.loadPlan(ctx, s.opts.Client)
 	if err != nil {
 		preview.Gap = newGap("The plan", err)

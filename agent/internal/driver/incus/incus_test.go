@@ -110,7 +110,7 @@ func TestTerraformIsFoundInTheDescription(t *testing.T) {
 		web.Description = description
 
 		m, _ := newFake(t, web)
-		if got := readFirst(t, m).NamesTerraform; got != want {
+		if got := readFirst(t, m).Terraform.FindHoldingSign() != ""; got != want {
 			t.Errorf("%q: %t", description, got)
 		}
 	}

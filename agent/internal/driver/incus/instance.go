@@ -19,7 +19,6 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/internal/blocker"
-	"headroom/internal/terraform"
 )
 
 // instance is a VM or a container.
@@ -172,7 +171,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 
 func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
 	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(),
-		Persistent: !in.IsEphemeral, Migratable: true, NamesTerraform: terraform.IsNamedIn(in.Description),
+		Persistent: !in.IsEphemeral, Migratable: true, Terraform: in.readTerraform(),
 		Hardware: platform.Hardware{Platform: c.platformName()}}
 	if dom.State.Live() && in.Type == "container" {
 		dom.Container = &platform.Container{CgroupDir: payloadCgroups + in.fullName()}

@@ -71,6 +71,7 @@ func (d *Driver) grantLease(from planner.HostID, ask *request, checked *admissio
 	a.Request.Method = ask.Method
 	a.Space = checked.space
 	r.Arrival = new(a)
+	r.HasTerraformUser = r.HasTerraformUser || ask.HasTerraformUser
 	r.PeakMiB = 0
 	if ask.IsMeasured {
 		r.PeakMiB = ask.Need.MemoryMiB

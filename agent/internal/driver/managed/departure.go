@@ -71,6 +71,7 @@ func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 	ask.Method = m.Method
 	ask.IsMeasured = m.Domain.IsContainer()
 	ask.HasSafetyChecks = true
+	ask.HasTerraformUser = r.HasTerraformUser
 	err := d.addWork(func(ctx context.Context) {
 		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])
 	})

@@ -158,6 +158,7 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 // completeDomain adds what a manager does not know. The caller holds d.mu.
 func (d *Driver) completeDomain(dom *platform.Domain, s sighting) {
 	dom.AppearedAt = s.appeared
+	d.rememberTerraformUser(dom)
 
 	// A host of the first release knows no platforms, and refuses a machine type that it lacks.
 	dom.MachineType = d.Traits().Name

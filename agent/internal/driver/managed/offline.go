@@ -18,6 +18,12 @@ func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.D
 	for i := range guests {
 		guests[i].ID = d.toAgentID(guests[i].ID)
 	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := range guests {
+		d.rememberTerraformUser(&guests[i])
+	}
 	return guests, err
 }
 

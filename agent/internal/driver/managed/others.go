@@ -157,7 +157,7 @@ func (d *Driver) handOverHistory(ctx context.Context, s sighting, place *Place) 
 	node := place.Node
 	d.mu.Lock()
 	r := d.records[s.vm]
-	tell := request{Kind: kindMoved, VM: s.vm, Migrations: r.Migrations}
+	tell := request{Kind: kindMoved, VM: s.vm, Migrations: r.Migrations, HasTerraformUser: r.HasTerraformUser}
 	tell.IsEvacuation = place.IsEvacuation || place.IsAutomatic || d.info.Load().Maintenance != ""
 	r.Attempt++
 	r.addMigration(d.agent.ID, r.Migrations, time.Now())
@@ -191,6 +191,7 @@ func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
 	if moved.IsEvacuation { // nobody has chosen this host for the VM
 		r.HeldUntil = time.Time{}
 	}
+	r.HasTerraformUser = r.HasTerraformUser || moved.HasTerraformUser
 	r.addMigration(from, moved.Migrations, time.Now())
 	d.noteRecord(moved.VM, r)
 	d.agent.Cluster.ExpectKnowledge(from, moved.VM)

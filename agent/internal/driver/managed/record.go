@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -40,6 +41,9 @@ type record struct {
 	PeakMiB float64 `json:"peak_mib,omitempty"`
 	// ManagerID is the manager's ID of the container that has adopted this record's: see adoptFormerID.
 	ManagerID string `json:"manager_id,omitempty"`
+
+	// HasTerraformUser keeps platform.Terraform.HasUser, which the manager shows only on one host and for a time.
+	HasTerraformUser bool `json:"terraform_user,omitempty"`
 
 	// CancelledBy is the operator who has cancelled the open Departure.
 	CancelledBy string `json:"cancelled_by,omitempty"`
@@ -120,4 +124,16 @@ func (d *Driver) forgetOldest() {
 	if oldest != "" && d.agent.Journal.Delete(journalPrefix+string(oldest)) == nil {
 		delete(d.records, oldest)
 	}
+}
+
+// rememberTerraformUser stores that a user of Terraform has worked on a guest, or else adds what is stored. The caller holds d.mu.
+func (d *Driver) rememberTerraformUser(dom *platform.Domain) {
+	vm := planner.VMID(dom.ID)
+	r := d.records[vm]
+	if dom.Terraform.HasUser && !r.HasTerraformUser {
+		r.HasTerraformUser = true
+		d.noteRecord(vm, r)
+	}
+
+	dom.Terraform.HasUser = r.HasTerraformUser
 }

@@ -51,6 +51,8 @@ type request struct {
 	IsEvacuation bool `json:"evacuation,omitempty"`
 	// Migrations are the VM's earlier ones, with kindReserve and kindMoved.
 	Migrations []time.Time `json:"moves,omitempty"`
+	// HasTerraformUser is that of the VM's record, with kindReserve and kindMoved.
+	HasTerraformUser bool `json:"terraform_user,omitempty"`
 	// HasMoved is the outcome, with kindEnd.
 	HasMoved bool `json:"has_moved,omitempty"`
 }

@@ -83,6 +83,7 @@ type Manager struct {
 	thinPools     thinPoolList
 	protection    protectionFacts
 	statistics    statisticsCache
+	terraformLog  rest.Cache[[]task]
 	statfsCalls   keylock.Set
 	readings      managed.Poller[readings]
 	locator       blockdev.Locator

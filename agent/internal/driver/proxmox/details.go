@@ -21,7 +21,6 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/internal/blocker"
-	"headroom/internal/terraform"
 )
 
 const (
@@ -56,6 +55,8 @@ type details struct {
 	emulation *safety.Emulation
 	// hasHistory says that the VM's history needs nothing more of Proxmox VE.
 	hasHistory bool
+	// creator is read once for each process of the guest.
+	creator creator
 	// These are only set for a container.
 	volumes containerVolumes
 	peak    memoryPeak
@@ -123,6 +124,9 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 	d, err := m.fetchDetails(ctx, node, g.reference())
 	d.pid = g.PID
 	d.emulation = m.inspectEmulation(ctx, node, g.reference(), d.config)
+	if err == nil {
+		err = m.addCreator(ctx, node, g, &d)
+	}
 	d.keptFor = d.maxAge()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -209,7 +213,7 @@ func isSpiceUSB(key string, value word) bool {
 
 // addToDomain adds the details to a VM.
 func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) {
-	dom.NamesTerraform = terraform.IsNamedIn(string(g.Tags), string(d.config["description"]))
+	dom.Terraform = d.readTerraform(g)
 
 	const check = "Proxmox VE's check of it"
 	switch {

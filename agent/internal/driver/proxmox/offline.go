@@ -87,9 +87,12 @@ func (g *guest) computeID(config map[string]word) string {
 
 // describeOffline fetches the details of a guest. If that fails, Domain.Job says why.
 func (m *Manager) describeOffline(ctx context.Context, c *cluster, g *guest) (platform.Domain, precondition) {
-	d, _ := m.fetchDetails(ctx, c.node, g.reference())
+	d, err := m.fetchDetails(ctx, c.node, g.reference())
 	d.pid = g.PID
 	g.id = g.computeID(d.config)
+	if err == nil {
+		_ = m.addCreator(ctx, c.node, g, &d) // the details have the error
+	}
 	return m.newOfflineDomain(c, g, d), d.check
 }
 

@@ -32,14 +32,17 @@ import (
 
 func TestTagsAreReadAsMeant(t *testing.T) {
 	for tags, want := range map[string]string{
-		"prod;headroom;headroom-x":                              "",
-		"Headroom.Pin":                                          "headroom.pin.here",
-		"headroom.host.must-not.pve3.example.org":               "headroom.host.must-not.pve3.example.org",
-		"headroom.mode.advise, headroom.anti-affinity.group+db": "headroom.mode.advise headroom.anti-affinity.group+db",
-		"headroom.affinity.must.db headroom.disks":              "headroom.disks.move headroom.affinity.db",
-		"headroom.priority.LOW":                                 "headroom.priority.low",
-		"headroom.host.should":                                  "tag headroom.host.should: host needs a name",
-		"headroom.mode.never":                                   `tag headroom.mode.never: unknown mode "never"`,
+		"prod;headroom;headroom-x":                                            "",
+		"Headroom.Pin":                                                        "headroom.pin.here",
+		"headroom.host.must-not.pve3.example.org":                             "headroom.host.must-not.pve3.example.org",
+		"headroom.mode.advise, headroom.anti-affinity.group+db":               "headroom.mode.advise headroom.anti-affinity-group.db",
+		"headroom.anti-affinity-zones.etcd headroom.host.must-not.zone+rack1": "headroom.anti-affinity-zones.etcd headroom.host-zone.must-not.rack1",
+		"headroom.affinity-group.should.db headroom.host-zone.should.rack1":   "headroom.affinity-group.should.db headroom.host-zone.should.rack1",
+		"headroom.anti-affinity-group":                                        "tag headroom.anti-affinity-group: anti-affinity needs a name",
+		"headroom.affinity.must.db headroom.disks":                            "headroom.disks.move headroom.affinity.db",
+		"headroom.priority.LOW":                                               "headroom.priority.low",
+		"headroom.host.should":                                                "tag headroom.host.should: host needs a name",
+		"headroom.mode.never":                                                 `tag headroom.mode.never: unknown mode "never"`,
 	} {
 		dom := platform.Domain{Migratable: true}
 		managed.ReadRules(&dom, readTags(tags))

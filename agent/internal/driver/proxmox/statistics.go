@@ -146,7 +146,7 @@ type guestStatistics struct {
 
 func (m *Manager) fetchGuestStatistics(ctx context.Context, node string, g *guest, withMeans bool) (s guestStatistics, _ error) {
 	path := guestPath(node, g.reference())
-	created, err := m.findCreation(ctx, g)
+	created, err := m.findCreation(ctx, g, m.detailsOf(g.id).config)
 	if err == nil && withMeans {
 		s.meanRows, err = m.fetchMeans(ctx, path, created)
 	}

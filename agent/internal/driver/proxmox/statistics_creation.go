@@ -20,7 +20,7 @@ var deletingTasks = []string{"qmdestroy", "vzdestroy"}
 
 // findCreation returns the Unix time before which the statistics of a vmid belong to another guest; 0: none is known.
 // They outlive a guest, and a clone has the ctime of its template.
-func (m *Manager) findCreation(ctx context.Context, g *guest) (number, error) {
+func (m *Manager) findCreation(ctx context.Context, g *guest, config map[string]word) (number, error) {
 	logged, err := m.statistics.deletions.Get(ctx, deletionsAge, m.fetchDeletions)
 	if err != nil {
 		return 0, err
@@ -29,7 +29,7 @@ func (m *Manager) findCreation(ctx context.Context, g *guest) (number, error) {
 		return getFromAPI[[]task](ctx, m, "/cluster/tasks")
 	})
 
-	seconds, _ := strconv.ParseFloat(findProperty(string(m.detailsOf(g.id).config["meta"]), "ctime"), 64) // a container has none
+	seconds, _ := strconv.ParseFloat(findProperty(string(config["meta"]), "ctime"), 64) // a container has none
 	created := number(seconds)
 	for _, t := range slices.Concat(logged, recent) {
 		if t.VMID == g.VMID && slices.Contains(deletingTasks, t.Type) && !t.hasFailed() {

@@ -15,8 +15,12 @@ import (
 )
 
 // tagPrefix begins the tags that are rules: headroom.KIND, headroom.KIND.VALUE or headroom.KIND.LEVEL.VALUE.
-// A tag can have no colon, so a group is written as group+LABEL.
 const tagPrefix = "headroom."
+
+// A tag can have no colon, so the prefix of a value such as group:db joins the kind: headroom.anti-affinity-group.db.
+// Release 0.9.0 refuses that as an unknown kind. Its own spelling, headroom.anti-affinity.group+db, is still read,
+// but Telmate's provider for Terraform cannot update a guest that has it.
+var valuePrefixes = []string{"group", "zone", "zones"}
 
 // applyRules gives a guest the rules of its tags and of HA.
 func (c *cluster) applyRules(dom *platform.Domain, g *guest) {
@@ -44,9 +48,26 @@ func readTags(tags string) map[string][]api.Rule {
 			r.Level, r.Value = level, name
 		}
 		r.Value = strings.Replace(r.Value, "+", ":", 1)
-		written["tag "+tag] = []api.Rule{r}
+		written["tag "+tag] = []api.Rule{restoreValuePrefix(r)}
 	}
 	return written
+}
+
+// restoreValuePrefix turns the kind "host-zone" with the value "rack1" into "host" with "zone:rack1".
+func restoreValuePrefix(r api.Rule) api.Rule {
+	for _, prefix := range valuePrefixes {
+		kind, hasPrefix := strings.CutSuffix(strings.ToLower(r.Kind), "-"+prefix)
+		if !hasPrefix {
+			continue
+		}
+
+		r.Kind = kind
+		if r.Value != "" { // otherwise the rule is refused for lack of a name
+			r.Value = prefix + ":" + r.Value
+		}
+		break
+	}
+	return r
 }
 
 func isLevel(word string) bool {
@@ -76,10 +97,15 @@ func subtractRules(m, other *platform.Metadata) []api.Rule {
 }
 
 func formatTag(r api.Rule) string {
-	tag := tagPrefix + r.Kind
+	tag, value := tagPrefix+r.Kind, r.Value
+	if prefix, label, _ := strings.Cut(value, ":"); label != "" && slices.Contains(valuePrefixes, prefix) {
+		tag += "-" + prefix
+		value = label
+	}
+
 	level := cmp.Or(r.Level, "must")
-	if first, _, _ := strings.Cut(r.Value, "."); level != "must" || isLevel(first) {
+	if first, _, _ := strings.Cut(value, "."); level != "must" || isLevel(first) {
 		tag += "." + level
 	}
-	return tag + "." + strings.Replace(r.Value, ":", "+", 1)
+	return tag + "." + value
 }

@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/internal/finding"
+	"headroom/internal/shell"
 	"headroom/planner"
 )
 
@@ -16,12 +17,38 @@ type Report struct {
 	Findings []Finding
 	// GuestID belongs to the guest that the request names. It is empty unless exactly one guest has that name.
 	GuestID planner.VMID
+	// Guests are those that the hosts have, with or without findings.
+	Guests []Guest
 }
 
-// HasSeen reports whether this host has lately checked exactly the finding and the guest of a request.
-func (f *Findings) HasSeen(request api.AcceptRequest) bool {
-	seen := f.findSighting(finding.ID(request.Finding))
-	return seen.ID != "" && seen.isOf(request.Guest)
+// Guest is a guest as its host reports it.
+type Guest struct {
+	ID         planner.VMID
+	Name, Host string
+}
+
+// findNamesake returns another guest with the name of a finding's guest. Any host can send a probe under any name.
+func (r Report) findNamesake(found Finding) (Guest, bool) {
+	i := slices.IndexFunc(r.Guests, func(g Guest) bool { return g.Name == found.Guest && g.ID != found.GuestID })
+	if i < 0 {
+		return Guest{}, false
+	}
+	return r.Guests[i], true
+}
+
+// checkName refuses a request by a name that also stands for a guest without this finding.
+func (r Report) checkName(request api.AcceptRequest, found Finding) error {
+	namesake, exists := r.findNamesake(found)
+	if !exists || request.Guest == string(found.GuestID) {
+		return nil
+	}
+
+	owner := "a guest that no host reports"
+	if i := slices.IndexFunc(r.Guests, func(g Guest) bool { return g.ID == found.GuestID }); i >= 0 {
+		owner = r.Guests[i].Name + " on " + r.Guests[i].Host
+	}
+	return fmt.Errorf("%w: %s is not a finding of %s on %s, but of %s; if you mean that one, run `headroom accept %s %[2]s`",
+		api.ErrInvalid, request.Finding, namesake.Name, namesake.Host, owner, shell.Quote(cleanText(string(found.GuestID))))
 }
 
 // Accept stores an acceptance, bound to the UUID of the guest that the request names.
@@ -39,18 +66,51 @@ func (f *Findings) Accept(request api.AcceptRequest, report Report) (api.Accepta
 		return api.Acceptance{}, err
 	}
 
+	err = f.storeRecords(records, request.Reason)
+	return records[0].Acceptance, err
+}
+
+// AcceptAll stores an acceptance of each finding that lacks one, and returns the acceptances of all those findings.
+func (f *Findings) AcceptAll(found []Finding, reason string) ([]api.Acceptance, error) {
+	if cleanText(reason) != reason {
+		return nil, fmt.Errorf("%w: give a reason of one line and at most %d bytes", api.ErrInvalid, maxText)
+	}
+
+	f.changing.Lock()
+	defer f.changing.Unlock()
+
+	var missing []Record
+	for _, one := range found {
+		if _, isAccepted := f.Records().Find(one); !isAccepted {
+			missing = append(missing, newRecord(one))
+		}
+	}
+	if err := f.storeRecords(missing, reason); err != nil {
+		return nil, err
+	}
+
+	all := []api.Acceptance{}
+	for _, one := range found {
+		record, _ := f.Records().Find(one)
+		all = append(all, record.Acceptance)
+	}
+	return all, nil
+}
+
+// storeRecords completes new records, and stores all or none. The caller holds f.changing.
+func (f *Findings) storeRecords(records []Record, reason string) error {
 	count := len(f.Records())
 	for i := range records {
-		records[i].Host, records[i].Reason, records[i].At = f.host, request.Reason, time.Now().UTC()
+		records[i].Host, records[i].Reason, records[i].At = f.host, reason, time.Now().UTC()
 		if _, exists := f.Records()[finding.ID(records[i].Finding)]; !exists {
 			count++
 		}
 	}
 	if count > MaxRecords {
-		return api.Acceptance{}, fmt.Errorf("%w: %d findings are accepted: remove some with `headroom accept --remove`", api.ErrConflict, MaxRecords)
+		return fmt.Errorf("%w: a host stores at most %d acceptances: remove some with `headroom accept --remove`", api.ErrConflict, MaxRecords)
 	}
 
-	return records[0].Acceptance, f.stored.Commit(func(all map[finding.ID]Record) {
+	return f.stored.Commit(func(all map[finding.ID]Record) {
 		for _, record := range records {
 			delete(all, record.BaseID) // that acceptance would still cover every element
 			all[finding.ID(record.Finding)] = record
@@ -82,6 +142,14 @@ func (f *Findings) newRecords(request api.AcceptRequest, report Report) ([]Recor
 
 	known := f.listKnown(id, report)
 	named := slices.DeleteFunc(slices.Clone(known), func(k Finding) bool { return !k.isOf(request.Guest) })
+	for i, found := range named {
+		if err := report.checkName(request, found); err != nil {
+			return nil, err
+		}
+		if _, isAmbiguous := report.findNamesake(found); isAmbiguous {
+			named[i].Guest = request.Guest // the UUID, so that no list shows the acceptance as the namesake's
+		}
+	}
 
 	switch {
 	case len(named) > 0 && exists: // a repeated command does not change which elements are accepted
@@ -161,6 +229,25 @@ func (f *Findings) Remove(request api.AcceptRequest, report Report) (api.Accepta
 	return removed[0].Acceptance, f.stored.Commit(func(all map[finding.ID]Record) {
 		for _, record := range removed {
 			delete(all, finding.ID(record.Finding))
+		}
+	})
+}
+
+// RemoveKind ends the acceptances of all findings of a kind, and returns them.
+func (f *Findings) RemoveKind(kind finding.Kind) ([]api.Acceptance, error) {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+
+	removed := []api.Acceptance{}
+	for _, acceptance := range f.List() {
+		if finding.ID(acceptance.Finding).Kind() == kind {
+			removed = append(removed, acceptance)
+		}
+	}
+
+	return removed, f.stored.Commit(func(all map[finding.ID]Record) {
+		for _, acceptance := range removed {
+			delete(all, finding.ID(acceptance.Finding))
 		}
 	})
 }

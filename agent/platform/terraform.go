@@ -1,0 +1,40 @@
+package platform
+
+// TerraformSign is what shows that Terraform or OpenTofu manages a guest. It is a clause for messages.
+type TerraformSign string
+
+// The signs.
+const (
+	TerraformTag      TerraformSign = "a tag names it"
+	TerraformNotes    TerraformSign = "the notes name it"
+	TerraformMetadata TerraformSign = "the metadata names it"
+	TerraformDefaults TerraformSign = "the settings have its provider's defaults"
+	TerraformUser     TerraformSign = "its user has created or started the guest"
+)
+
+// Terraform is what a driver knows of the relation between a guest and Terraform. The zero value is a guest without a sign.
+type Terraform struct {
+	// Sign is in the guest's own configuration, and so moves with it.
+	Sign TerraformSign
+	// HasUser is true if a user of Terraform has worked on the guest. Only one host's log shows that, so it must be remembered.
+	HasUser bool
+	// HasHarmlessProvider is true if the guest has the mark of a provider that only migrates it back. That outranks HasUser.
+	HasHarmlessProvider bool
+	// HasConsent is true if the guest's owner has written into its configuration that it may migrate.
+	HasConsent bool
+	// HowToConsent says how to write that on this platform.
+	HowToConsent string
+}
+
+// FindHoldingSign returns the sign for which the guest needs a consent that its configuration lacks, or "".
+func (t Terraform) FindHoldingSign() TerraformSign {
+	switch {
+	case t.HasConsent:
+		return ""
+	case t.Sign != "":
+		return t.Sign
+	case t.HasUser && !t.HasHarmlessProvider:
+		return TerraformUser
+	}
+	return ""
+}
