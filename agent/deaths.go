@@ -26,19 +26,18 @@ func (a *Agent) noteDeath(death driver.Death) {
 		PrecedesStart: death.PrecedesStart, Arrivals: arrivals})
 }
 
-// nameArrival returns "" for a guest that was not running here at a death, as one that came shut off or was deleted.
+// nameArrival returns "" for a guest that was not running here at a death, as one that came shut off, has left again or was deleted.
 func (a *Agent) nameArrival(vm planner.VMID, death driver.Death) string {
 	switch {
 	case vm == death.VM: // the view may have dropped it already
 		return death.Name
-	case death.PrecedesStart: // there is no view yet, and none of that time
-		return a.recallVMName(string(vm))
+	case death.Running != nil: // after a restart, there is no view of that time
+		return death.Running[vm]
 	}
 	return a.vmName(string(vm))
 }
 
-// listArrivals returns when each guest has last migrated to this host, whoever has started that. It leaves out those
-// that headroom has moved away since.
+// listArrivals returns when each guest has last migrated to this host, whoever has started that.
 func (a *Agent) listArrivals() map[planner.VMID]time.Time {
 	latest := map[planner.VMID]time.Time{}
 	maps.Copy(latest, a.gate.ListArrivals())
@@ -47,13 +46,6 @@ func (a *Agent) listArrivals() map[planner.VMID]time.Time {
 		hasArrived := m.Role == string(migration.RoleDestination) && m.Outcome == string(negotiate.DestOwned) && m.Ended != nil
 		if hasArrived && m.Ended.After(latest[planner.VMID(m.VM)]) {
 			latest[planner.VMID(m.VM)] = *m.Ended
-		}
-	}
-
-	for _, m := range a.migrations.Latest() {
-		hasLeft := m.Role == string(migration.RoleSource) && m.Outcome == string(negotiate.OutcomeMoved)
-		if hasLeft && m.Started.After(latest[planner.VMID(m.VM)]) {
-			delete(latest, planner.VMID(m.VM))
 		}
 	}
 	return latest

@@ -91,6 +91,6 @@ func TestOnlyAVMThatDiesIsAProblem(t *testing.T) {
 	if err := node.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.expectDeath(1, "VM late crashed or was killed while the agent was not running")
+	s.expectDeath(1, "VM late crashed or was killed while the agent was not running; no running guest had migrated")
 	s.expectNoDeath()
 }

@@ -11,4 +11,7 @@ type Death struct {
 	WasKilledForMemory bool
 	// PrecedesStart is true if it has died at an unknown time before the agent started.
 	PrecedesStart bool
+	// Running has the names of the VMs that were running here at that time. It is nil if the driver keeps no such list,
+	// and must not be modified.
+	Running map[planner.VMID]string
 }

@@ -1,12 +1,13 @@
 package libvirt
 
 import (
-	"slices"
+	"reflect"
 	"testing"
 
 	"headroom/agent/history/historytest"
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
+	"headroom/planner"
 	"headroom/tests/compat/promised"
 )
 
@@ -23,8 +24,8 @@ func TestReleasedRunningVMs(t *testing.T) {
 
 	promised.ForEachJournal(t, "running-vms.json", record, func(t *testing.T, journal *historytest.Journal) {
 		got := play(t, journal, platform.Domain{State: platform.ShutOff, Reason: platform.ReasonCrashed})
-		want := []driver.Death{{VM: "1", Name: "db", PrecedesStart: true}}
-		if !slices.Equal(got, want) {
+		want := []driver.Death{{VM: "1", Name: "db", PrecedesStart: true, Running: map[planner.VMID]string{"1": "db"}}}
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("a crash during the upgrade gives %+v, want %+v", got, want)
 		}
 	})

@@ -195,6 +195,7 @@ func (w *deathWatch) reportDeath(death driver.Death) {
 	}
 
 	death.Name = name
+	death.Running = w.running.Load()
 	death.WasKilledForMemory = w.evidence[death.VM].wasKilledForMemory
 	w.report(death)
 

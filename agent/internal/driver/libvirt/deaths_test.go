@@ -2,7 +2,7 @@ package libvirt
 
 import (
 	"log/slog"
-	"slices"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +10,7 @@ import (
 	"headroom/agent/history/historytest"
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
+	"headroom/planner"
 )
 
 // watchedHost has the one VM db.
@@ -64,8 +65,9 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 		listsOff     = listDomain(platform.Domain{State: platform.ShutOff, Reason: platform.ReasonShutdown}, 0)
 		panics       = sendEvent(platform.EventCrashed, "")
 		listsPanic   = listDomain(platform.Domain{State: platform.Crashed}, 0)
-		beforeStart  = []driver.Death{{VM: "1", Name: "db", PrecedesStart: true}}
-		once         = []driver.Death{{VM: "1", Name: "db"}}
+		onlyDB       = map[planner.VMID]string{"1": "db"}
+		beforeStart  = []driver.Death{{VM: "1", Name: "db", PrecedesStart: true, Running: onlyDB}}
+		once         = []driver.Death{{VM: "1", Name: "db", Running: onlyDB}}
 	)
 
 	for name, c := range map[string]struct {
@@ -104,7 +106,7 @@ func TestOnlyACrashOfAVMThatHasRunIsADeath(t *testing.T) {
 				step(h)
 			}
 
-			if !slices.Equal(h.deaths, c.want) {
+			if !reflect.DeepEqual(h.deaths, c.want) {
 				t.Errorf("%s: the deaths are %+v, want %+v", name, h.deaths, c.want)
 			}
 		})
