@@ -113,6 +113,12 @@ func (p *historyDemand) findSeries(v series.Value) (*historySeries, error) {
 
 var signalUnits = map[string]series.Unit{"cores": series.OneCore, "MiB": series.MiB, "bytes/s": series.Rate}
 
+// The most bytes/s that a VM transfers over minutes: about what one core can copy, and a link of 400 Gbit/s.
+const (
+	maxRatePerVCPU = 4e9
+	maxRate        = 50e9
+)
+
 // limitOf returns the most that a VM can have of the signal. QEMU's own threads and memory come on top
 // of the guest's.
 func (p *historyDemand) limitOf(vm *api.VM) (limit float64, why string) {
@@ -121,6 +127,9 @@ func (p *historyDemand) limitOf(vm *api.VM) (limit float64, why string) {
 		return 1.1*float64(vm.VCPUs) + 0.1, fmt.Sprintf("the VM has %d vCPUs", vm.VCPUs)
 	case unit == "MiB" && vm.MemoryMiB > 0:
 		return 2*vm.MemoryMiB + 1024, "the VM has " + measure.Size(vm.MemoryMiB)
+	case unit == "bytes/s":
+		limit = min(maxRate, maxRatePerVCPU*float64(max(1, vm.VCPUs)))
+		return limit, fmt.Sprintf("a VM with %d vCPUs sustains at most %.0f GB/s", vm.VCPUs, limit/1e9)
 	}
 	return 1e12, "that is implausible for any VM"
 }

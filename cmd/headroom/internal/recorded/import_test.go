@@ -115,6 +115,8 @@ func TestImportReadsOrRefuses(t *testing.T) {
 		{"T0,web,85%", "--unit percent-of-core", "[web=0.85]"},
 		{"time,vm,cpu_percent\nT0,web,1", "--signal cpu", "[web=0.02]"},
 		{"T0,web,1", "--signal cpu_use", "did you mean cpu_used?"},
+		{"T0,web,10000000000", "--signal net_rx --unit B/s", "a VM with 2 vCPUs sustains at most 8 GB/s"},
+		{"T0,web,3000000000", "--signal net_rx --unit B/s", "[web=3000000000.00]"},
 		{"T0,web,858993459", "--signal rss", "the VM has 1 GiB"},
 		{"T0,web,858993459", "--signal rss --unit bytes", "[web=819.20]"},
 		{"T0,web,5 MiB", "", "cannot be converted to cores"},
