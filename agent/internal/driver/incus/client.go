@@ -7,7 +7,6 @@ package incus
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -131,7 +130,7 @@ func decodeAnswer[T any](answer rest.Answer, err error) (T, error) {
 	case err != nil:
 		return reply.Metadata, fmt.Errorf("incusd does not answer: %w; see systemctl status incus", err)
 	}
-	if err := json.Unmarshal(answer.Body, &reply); err != nil {
+	if err := rest.DecodeJSON(answer.Body, &reply); err != nil {
 		return reply.Metadata, fmt.Errorf("the answer of incusd (status %d) is not understood: %w", answer.Status, err)
 	}
 	if reply.Type == "error" { // also with the status 200, of an operation that has failed

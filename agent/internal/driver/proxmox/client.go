@@ -188,7 +188,7 @@ func decodeData[T any](path string, body []byte) (T, error) {
 	var reply struct {
 		Data T `json:"data"`
 	}
-	if err := json.Unmarshal(body, &reply); err != nil {
+	if err := rest.DecodeJSON(body, &reply); err != nil {
 		return reply.Data, fmt.Errorf("the answer of Proxmox VE to %s is not understood: %w", path, err)
 	}
 	return reply.Data, nil
@@ -228,7 +228,7 @@ func readReason(a rest.Answer) string {
 		Message string            `json:"message"`
 		Errors  map[string]string `json:"errors"`
 	}
-	_ = json.Unmarshal(a.Body, &body) // errors of the proxy have no JSON
+	_ = rest.DecodeJSON(a.Body, &body) // errors of the proxy have no JSON
 	text := strings.TrimSpace(cmp.Or(body.Message, a.Reason))
 	for _, name := range slices.Sorted(maps.Keys(body.Errors)) {
 		text += " " + name + ": " + body.Errors[name]

@@ -25,6 +25,8 @@ import (
 const (
 	maxRemoteNodes  = 128
 	maxRemoteGuests = 10_000
+	// maxRemoteResources bounds the list of all guests, of which each node keeps a copy.
+	maxRemoteResources = 2 * maxRemoteGuests
 )
 
 var errOffline = errors.New("it is offline; see `pvecm status`")
@@ -144,6 +146,8 @@ func (r *clusterReader) readOverview(ctx context.Context) (*recording.Cluster, e
 		return nil, fmt.Errorf("%s has no quorum, so its view of the cluster may be outdated: name another node, or see `pvecm status`", r.server)
 	case err != nil:
 		return nil, err
+	case len(r.cluster.resources) > maxRemoteResources:
+		return nil, fmt.Errorf("an assessment reads at most %d guests, including those that are shut off: install agents", maxRemoteResources)
 	case len(r.cluster.online) > maxRemoteNodes:
 		return nil, fmt.Errorf("an assessment reads at most %d nodes: install agents", maxRemoteNodes)
 	}
