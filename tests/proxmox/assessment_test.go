@@ -131,6 +131,10 @@ func withoutRight(right string) func(*Cluster) {
 	return func(c *Cluster) { c.rights = slices.DeleteFunc(c.rights, func(r string) bool { return r == right }) }
 }
 
+func withNoAccess(path, user string) func(*Cluster) {
+	return func(c *Cluster) { c.noAccess = map[string]string{path: user} }
+}
+
 func withLargeZFSCache(version int) func(*Cluster) {
 	return func(c *Cluster) {
 		c.version, c.moreStorages = version, append(c.moreStorages, zfsStorage)
@@ -149,6 +153,9 @@ func TestAssessmentNamesWhatIsWrongOrUnknown(t *testing.T) {
 		"unknown token":        {func(c *Cluster) { c.rights = nil }, "rejects the token headroom@pve!agent:", false},
 		"privilege separation": {func(c *Cluster) { c.rights = []string{} }, "--tokens 'headroom@pve!agent' --users headroom@pve", false},
 		"hidden guests":        {withoutRight("VM.Audit"), "lacks VM.Audit on /vms", false},
+		"no access to a guest": {withNoAccess("/vms/300", "headroom@pve"), "so they are left out: 300.", true},
+		"no access to a pool":  {withNoAccess("/pool/hr", "headroom@pve"), "left out: those of the pool hr.", true},
+		"no access for others": {withNoAccess("/vms/100", "bob@pve"), "<nil> [] [] []", true},
 		"hidden storages":      {withoutRight("Datastore.Audit"), "lacks Datastore.Audit", false},
 		"hidden bridges":       {withoutRight("SDN.Audit"), "lacks SDN.Audit", true},
 		"no quorum":            {func(c *Cluster) { c.offline["pve2"], c.hasQDevice = true, false }, "has no quorum", false},

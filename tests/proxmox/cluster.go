@@ -56,8 +56,9 @@ type state struct {
 	tasks  []*task // oldest first
 	calls  []call
 
-	rights     []string        // of the token; nil: it is not known
-	offline    map[string]bool // by node
+	noAccess   map[string]string // the user who has that role, by path
+	rights     []string          // of the token; nil: it is not known
+	offline    map[string]bool   // by node
 	ha         haManager
 	ceph       cephState
 	rebalances bool

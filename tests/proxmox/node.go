@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/tests/proxmox/judge"
@@ -33,6 +34,20 @@ func (c *Cluster) listPermissions(*request) (any, error) {
 		if len(given) > 0 {
 			out[path] = given
 		}
+	}
+	for path, grantee := range c.noAccess {
+		if !strings.HasPrefix(token, grantee) {
+			out[path] = given
+		}
+	}
+	return out, nil
+}
+
+// listACL follows read_acl (pve-access-control, PVE/API2/ACL.pm). It has only the entries that deny access.
+func (c *Cluster) listACL(*request) (any, error) {
+	out := []object{}
+	for path, grantee := range c.noAccess {
+		out = append(out, object{"path": path, "type": "user", "ugid": grantee, "roleid": "NoAccess", "propagate": 1})
 	}
 	return out, nil
 }

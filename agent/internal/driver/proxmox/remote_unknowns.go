@@ -42,7 +42,7 @@ func (r *clusterReader) listUnknowns(ctx context.Context) (unknowns []agentless.
 	addIfAny(agentless.SubjectGuests, "These guests migrated or stopped while the cluster was read, and are left out: %s. Run the command again.",
 		r.listUnreadGuests())
 	addIfAny(agentless.SubjectGuests, "A permission of their own hides these guests from the token, so they are left out: %s. See `pveum acl list`.",
-		r.privileges.listHiddenGuests())
+		slices.Concat(r.privileges.listHiddenGuests(), r.listDeniedGuests(ctx)))
 	addIfAny(agentless.SubjectHugePages, "The API does not show reserved huge pages, so every node is assumed to allocate them from free memory for %s.",
 		r.selectGuests(func(_ *Manager, dom *platform.Domain) bool { return dom.HugePageKiB > 0 }))
 	addIfAny(agentless.SubjectHostFiles, "The API does not show local files such as snippets and devices, so every node is assumed to have those of %s.",
@@ -180,7 +180,31 @@ func (r *clusterReader) listUnreadGuests() (unread []string) {
 	})
 }
 
-// listHiddenGuests misses those with the role NoAccess, whose paths the API omits.
+// listDeniedGuests returns the guests and pools that the role NoAccess hides. The token's privileges have every path of an
+// ACL but those on which it has none, so an entry for another user hides nothing.
+func (r *clusterReader) listDeniedGuests(ctx context.Context) (denied []string) {
+	entries, _ := getFromAPI[[]struct {
+		Path string `json:"path"`
+		Role string `json:"roleid"`
+	}](ctx, r.nodes[0].manager, "/access/acl") // any user may ask, and Sys.Audit shows all
+
+	for _, entry := range entries {
+		if entry.Role != "NoAccess" || len(r.privileges[entry.Path]) > 0 {
+			continue
+		}
+		if vmid, isGuest := strings.CutPrefix(entry.Path, "/vms/"); isGuest {
+			denied = append(denied, vmid)
+		}
+		if pool, isPool := strings.CutPrefix(entry.Path, "/pool/"); isPool {
+			denied = append(denied, "those of the pool "+pool)
+		}
+	}
+
+	slices.Sort(denied)
+	return slices.Compact(denied)
+}
+
+// listHiddenGuests returns those on which the token has some privilege, but not that to see them.
 func (p privileges) listHiddenGuests() (hidden []string) {
 	for path, given := range p {
 		vmid, isGuest := strings.CutPrefix(path, "/vms/")
