@@ -79,6 +79,10 @@ func Check(ctx context.Context, claims []platform.Claim, host Destination) Verdi
 		case KindNetwork:
 			reach, err := host.FindNetwork(ctx, claim.Value)
 			verdict.Add(CheckNetwork(claim, reach, err))
+		case kindVLANs:
+			if filter, hasFilters := host.(VLANFilter); hasFilters {
+				verdict.Add(checkVLANs(claim, filter))
+			}
 		case kindFile:
 			verdict.Add(CheckFile(claim.Value, claim.Place, host.FindFile(ctx, claim.Value)))
 		}

@@ -88,9 +88,30 @@ func (m *Manager) addNIC(dom *platform.Domain, c *cluster, in *instance, name st
 		}
 		howToAllow := "if that does no harm, run " + in.formatCommand("config set", keyPrefix+"private-networks=leave")
 		safety.ClaimNetwork(dom, networkName, reach, err, howToAllow)
+		if isBridge && kind != "macvlan" {
+			m.claimVLANs(dom, network, networkName, nic)
+		}
 	default:
 		dom.AddBlocker(blocker.Newf(blocker.TiedToHost, "its device %s of nictype %.40s belongs to this host", name, kind).WithRemedy(remedy))
 	}
+}
+
+// claimVLANs names the network in place of its bridge, which may have another name on each member.
+func (m *Manager) claimVLANs(dom *platform.Domain, network object, name string, nic map[string]string) {
+	bridge := cmp.Or(network.parent, name)
+	ids := safety.ParseVLANs(nic["vlan"], nic["vlan.tagged"])
+	if len(ids) > 0 {
+		safety.ClaimVLANs(dom, name, m.host.ListReachedVLANs(bridge, ids, m.listNamedPorts()...)[bridge])
+	}
+}
+
+var _ safety.VLANFilter = (*Manager)(nil)
+
+// FindDroppedVLANs returns those VLANs that a network of Incus, or a bridge, does not let out of this member.
+func (m *Manager) FindDroppedVLANs(name string, ids safety.VLANs) (safety.VLANs, error) {
+	c, _ := m.cluster.Last()
+	bridge := cmp.Or(findObject(c.networks, name).parent, name)
+	return m.host.FindDroppedVLANs(bridge, ids, m.listNamedPorts()...)
 }
 
 // hasOwnNetworks reports whether a project has its own networks. They are of OVN, and not in c.networks.

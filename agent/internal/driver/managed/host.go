@@ -19,12 +19,14 @@ import (
 
 // Host reads the facts of this host that no manager's API reports. Make it with NewHost.
 type Host struct {
-	CPU       safety.Processor
-	ReadLinks func() (safety.Links, error)
+	CPU             safety.Processor
+	ReadLinks       func() (safety.Links, error)
+	ReadVLANFilters func() (safety.VLANFilters, error)
 	// Root is "/", except in tests.
 	Root string
 
-	links rest.Cache[safety.Links]
+	links       rest.Cache[safety.Links]
+	vlanFilters rest.Cache[safety.VLANFilters]
 	// pendingStats bounds the calls that hang on unresponsive storage.
 	pendingStats chan struct{}
 }
@@ -38,7 +40,13 @@ const (
 
 // NewHost returns the host on which the agent runs.
 func NewHost() *Host {
-	return &Host{CPU: safety.ReadProcessor(), ReadLinks: safety.ReadLinks, Root: "/", pendingStats: make(chan struct{}, maxPendingStats)}
+	return &Host{
+		CPU:             safety.ReadProcessor(),
+		ReadLinks:       safety.ReadLinks,
+		ReadVLANFilters: safety.ReadVLANFilters,
+		Root:            "/",
+		pendingStats:    make(chan struct{}, maxPendingStats),
+	}
 }
 
 // guestPort matches the interfaces that managers create for one guest.
@@ -48,6 +56,33 @@ var guestPort = regexp.MustCompile(`^(tap|veth|fwbr|fwpr|fwln)`)
 func (h *Host) ListLinks(namedPorts ...string) (safety.Links, error) {
 	links, err := h.links.Get(context.Background(), linksAge, func(context.Context) (safety.Links, error) { return h.ReadLinks() })
 	return links.WithoutPorts(func(name string) bool { return guestPort.MatchString(name) || slices.Contains(namedPorts, name) }), err
+}
+
+// FindDroppedVLANs implements safety.VLANFilter. namedPorts are as for ListLinks.
+func (h *Host) FindDroppedVLANs(bridge string, ids safety.VLANs, namedPorts ...string) (safety.VLANs, error) {
+	links, err := h.ListLinks(namedPorts...)
+	if err != nil {
+		return nil, err
+	}
+
+	return links.FindDroppedVLANs(bridge, ids, func() (safety.VLANFilters, error) {
+		// A port may have 4094 entries, so the list is kept longer than the interfaces.
+		return h.vlanFilters.Get(context.Background(), rest.ListAge, func(context.Context) (safety.VLANFilters, error) { return h.ReadVLANFilters() })
+	})
+}
+
+// ListReachedVLANs returns the VLANs that leave this host, of those that a guest's interface has on a bridge and of that bridge's own uplinks.
+// After an error it returns them all, so that the destination must have them.
+func (h *Host) ListReachedVLANs(bridge string, ids safety.VLANs, namedPorts ...string) safety.BridgeVLANs {
+	links, _ := h.ListLinks(namedPorts...)
+	used := links.ListTaggedUplinks(bridge)
+	used.Add(bridge, ids)
+
+	for name := range used {
+		dropped, _ := h.FindDroppedVLANs(name, used[name], namedPorts...)
+		used[name] = slices.DeleteFunc(used[name], func(id int) bool { return slices.Contains(dropped, id) })
+	}
+	return used
 }
 
 var errStorageHangs = errors.New("its storage does not answer")

@@ -3,11 +3,11 @@ package proxmox
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
 
+	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
@@ -51,6 +51,7 @@ type hostUse struct {
 	// bridges says where each of the guest's bridges leads, unless bridgesErr is set.
 	bridges    map[string]safety.Reach
 	bridgesErr error
+	vlans      safety.BridgeVLANs
 }
 
 const hardwareRNG = "/dev/hwrng"
@@ -86,7 +87,25 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 		use.bridges[bridge] = reach
 		use.bridgesErr = cmp.Or(use.bridgesErr, err)
 	}
+	use.vlans = m.listVLANs(d.config)
 	return use
+}
+
+// listVLANs returns nothing for an assessment, which cannot ask the kernel.
+func (m *Manager) listVLANs(config map[string]word) safety.BridgeVLANs {
+	all := safety.BridgeVLANs{}
+	for key, value := range config {
+		bridge := findProperty(string(value), "bridge")
+		if !strings.HasPrefix(key, "net") || bridge == "" || m.isRemote() {
+			continue
+		}
+
+		ids := safety.ParseVLANs(findProperty(string(value), "tag"), findProperty(string(value), "trunks"))
+		for name, reached := range m.host.ListReachedVLANs(bridge, ids) {
+			all.Add(name, reached)
+		}
+	}
+	return all
 }
 
 // inspectRaw inspects a VM's QEMU arguments, or a container's LXC settings, which the API lists as pairs.
@@ -95,7 +114,7 @@ func (m *Manager) inspectRaw(key, value string) safety.RawUse {
 		return safety.InspectQEMUArguments(value)
 	}
 	var pairs [][2]string
-	if json.Unmarshal([]byte(value), &pairs) != nil {
+	if rest.DecodeJSON([]byte(value), &pairs) != nil {
 		return safety.RawUse{Unproven: []string{"an unreadable entry"}}
 	}
 	var lines []string
@@ -141,6 +160,9 @@ func (u *hostUse) addToDomain(dom *platform.Domain, config map[string]word) {
 	for _, bridge := range slices.Sorted(maps.Keys(u.bridges)) {
 		safety.ClaimNetwork(dom, bridge, u.bridges[bridge], u.bridgesErr, howToAllow)
 	}
+	for _, bridge := range slices.Sorted(maps.Keys(u.vlans)) {
+		safety.ClaimVLANs(dom, bridge, u.vlans[bridge])
+	}
 }
 
 // Processor returns the CPU of this node.
@@ -149,4 +171,11 @@ func (m *Manager) Processor() safety.Processor { return m.host.CPU }
 // FindNetwork says where a bridge of this node leads.
 func (m *Manager) FindNetwork(_ context.Context, bridge string) (safety.Reach, error) {
 	return m.findBridge(bridge)
+}
+
+var _ safety.VLANFilter = (*Manager)(nil)
+
+// FindDroppedVLANs returns those VLANs that a bridge of this node does not let out.
+func (m *Manager) FindDroppedVLANs(bridge string, ids safety.VLANs) (safety.VLANs, error) {
+	return m.host.FindDroppedVLANs(bridge, ids)
 }
