@@ -8,6 +8,7 @@ import (
 	"headroom/agent/internal/guestfindings"
 	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/resource"
+	"headroom/agent/internal/safety"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
@@ -50,6 +51,19 @@ func (a *Agent) listBlockers(v *vms.VM) blocker.List {
 		list = list.Without(blocker.Balancer).Add(refill.WithRemedy(balancer.RefillRemedy))
 	}
 	return list
+}
+
+// holdBeforeBackup puts an optional migration off if its copy might run into a backup job, which would then miss the guest.
+func (a *Agent) holdBeforeBackup(vm *planner.VM, dom *platform.Domain) {
+	last := a.view.Load()
+	if dom.NextBackup.IsZero() || last == nil {
+		return
+	}
+
+	forecast := planner.PredictCopy(*vm, last.Host.Learned, "", a.policy())
+	if forecast.Converges { // otherwise the planner refuses it for that
+		vm.AddBlocker(safety.HoldBeforeBackup(dom.NextBackup, forecast.CopyTime))
+	}
 }
 
 // isRefill reports whether a guest has come during this host's drain, while the platform's balancer can still send more.

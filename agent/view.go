@@ -245,6 +245,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		p.Disks = append(p.Disks, planner.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity,
 			Image: (*planner.Image)(d.Image), File: (*planner.DiskFile)(d.File)})
 	}
+	a.holdBeforeBackup(&p, dom)
 	return p
 }
 

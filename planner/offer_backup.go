@@ -13,6 +13,8 @@ type BackupCoverage struct {
 	Job string `json:"job"`
 	// Hosts names those on which that job or another one would.
 	Hosts []string `json:"hosts"`
+	// SkippingHosts are those of Hosts on which its next backup would be so much later that it misses one.
+	SkippingHosts []string `json:"skipping_hosts,omitempty"`
 }
 
 // IsLostOn reports whether the guest's backups would end on the host with a name. c may be nil.
@@ -31,10 +33,16 @@ func (c *BackupCoverage) DescribeLoss(host string) string {
 // backupRefusals keeps a VM within its backup coverage, unless an operator drains its host for maintenance.
 func (h *Host) backupRefusals(vm *VM, to location) []Refusal {
 	isMaintenance := h.drainCause() == CauseDrain && !h.Drain.ForSleep
-	if isMaintenance || !vm.Backup.IsLostOn(to.name) {
-		return nil
+	isDestination := func(name string) bool { return hostname.Same(name, to.name) }
+
+	switch {
+	case isMaintenance || vm.Backup == nil:
+	case vm.Backup.IsLostOn(to.name):
+		return []Refusal{refuse(RefuseBackup, "%s", vm.Backup.DescribeLoss(to.name))}
+	case slices.ContainsFunc(vm.Backup.SkippingHosts, isDestination):
+		return []Refusal{refuse(RefuseBackup, "it would miss the next run of its backup job %.80s, and the job of %s runs much later", vm.Backup.Job, to.name)}
 	}
-	return []Refusal{refuse(RefuseBackup, "%s", vm.Backup.DescribeLoss(to.name))}
+	return nil
 }
 
 func (o *option) losesBackup() bool { return o.c.vms[0].Backup.IsLostOn(o.dst.Name) }

@@ -83,6 +83,8 @@ type Domain struct {
 	Metadata       Metadata
 	// RuleOrigins says where a manager has each rule, such as in which tag, by the rule's text.
 	RuleOrigins map[string]string
+	// RuleContradictions describes each pair of its rules that cannot both hold, by the text of one of the two.
+	RuleContradictions map[string]string `json:"-"`
 	// IgnoredBy is the origin of a rule that forbids all migrations, but not a failover; "": there is none.
 	IgnoredBy string
 	// Reference is how a manager's API names the VM.
@@ -95,8 +97,10 @@ type Domain struct {
 	IsUnderHA bool
 	// AppearedAt is when it began to run here without a migration by headroom; zero if that was before the agent's start.
 	AppearedAt time.Time `json:"-"`
-	// Backup is nil unless the guest's backups would end on some hosts.
+	// Backup is nil unless the guest's backups would end on some hosts, or skip a run there.
 	Backup *BackupCoverage
+	// NextBackup is when the next job that selects the guest starts, on any host; zero: none is scheduled.
+	NextBackup time.Time `json:"-"`
 	// Cgroup is the name of the VM's own cgroup, without those above it; "": it has libvirt's, or none.
 	Cgroup string
 	// Blockers keep the guest on its host. Use ListBlockers and AddBlocker. Held, AdviseOnly and the fields from Job to
@@ -131,6 +135,8 @@ type Domain struct {
 type BackupCoverage struct {
 	Job   string   // backs it up on this host
 	Hosts []string // on which any job would
+	// SkippingHosts are those of Hosts on which its next backup would be so much later that it misses one.
+	SkippingHosts []string
 }
 
 // Container is what only a running container has. The value never changes.

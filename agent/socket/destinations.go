@@ -45,8 +45,18 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	need.Drain, need.Operator, need.Tentative = true, true, true
 	need.AllowAnyTraffic()
 	for _, o := range s.opts.Cluster.Probe(ctx, need, alive) {
-		out.Hosts = append(out.Hosts, api.Destination{Host: s.hostName(o.Host), Accepts: len(o.Refusals) == 0,
-			Obstacles: newObstacles(o.Refusals), Unchecked: o.Unchecked, BackupLoss: vm.Backup.DescribeLoss(s.hostName(o.Host))})
+		obstacles := newObstacles(o.Refusals)
+		if why := s.refuseBackupLoss(&vm, o.Host); why != "" {
+			obstacles = append(obstacles, api.Obstacle{Kind: string(planner.RefuseBackup), Text: why, Fix: backupLossRemedy})
+		}
+
+		out.Hosts = append(out.Hosts, api.Destination{
+			Host:       s.hostName(o.Host),
+			Accepts:    len(obstacles) == 0,
+			Obstacles:  obstacles,
+			Unchecked:  o.Unchecked,
+			BackupLoss: vm.Backup.DescribeLoss(s.hostName(o.Host)),
+		})
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.Destination) int { return natural.Compare(a.Host, b.Host) })
 	return out, nil

@@ -47,6 +47,7 @@ func (p *Protection) Apply(dom *platform.Domain) {
 		dom.AddBlocker(blocker.New(blocker.Held, "the last minutes before its backup job "+job))
 	}
 	dom.Backup = p.FindCoverage()
+	dom.NextBackup = p.findNextRun(p.Hosts...)
 	if p.IsReplicated {
 		p.applyReplicas(dom)
 	}
@@ -89,14 +90,55 @@ func (p *Protection) FindBackupJob(host string) string {
 	return ""
 }
 
-// FindCoverage returns nil unless the guest is backed up on its host, and would not be on another.
+// findNextRun returns the first start of a job on one of some hosts; zero: none is scheduled.
+func (p *Protection) findNextRun(hosts ...string) (first time.Time) {
+	for _, job := range p.Backups {
+		runsThere := slices.ContainsFunc(job.Hosts, func(host string) bool { return slices.Contains(hosts, host) })
+		isScheduled := time.Until(job.NextRun) > -backupMargin
+		if runsThere && isScheduled && (first.IsZero() || job.NextRun.Before(first)) {
+			first = job.NextRun
+		}
+	}
+	return first
+}
+
+// maxBackupDelay is how much later a guest's next backup may be after an optional migration. For example, a guest that
+// leaves a job at 23:00 for one at 21:00 would wait 22 hours longer if it migrated at 22:00, and not at all in the morning.
+const maxBackupDelay = 12 * time.Hour
+
+// FindCoverage returns nil unless the guest is backed up on its host, and on another would not be, or would miss a run.
 func (p *Protection) FindCoverage() *platform.BackupCoverage {
-	job := p.FindBackupJob(p.Host)
-	covered := slices.DeleteFunc(slices.Clone(p.Hosts), func(host string) bool { return p.FindBackupJob(host) == "" })
-	if job == "" || len(covered) == len(p.Hosts) {
+	coverage := platform.BackupCoverage{Job: p.FindBackupJob(p.Host)}
+	due := p.findNextRun(p.Host)
+
+	for _, host := range p.Hosts {
+		if p.FindBackupJob(host) == "" {
+			continue
+		}
+		coverage.Hosts = append(coverage.Hosts, host)
+
+		dueThere := p.findNextRun(host)
+		isMuchLater := dueThere.IsZero() || dueThere.Sub(due) > maxBackupDelay
+		if !due.IsZero() && isMuchLater {
+			coverage.SkippingHosts = append(coverage.SkippingHosts, host)
+		}
+	}
+
+	isCoveredEverywhere := len(coverage.Hosts) == len(p.Hosts) && len(coverage.SkippingHosts) == 0
+	if coverage.Job == "" || isCoveredEverywhere {
 		return nil
 	}
-	return &platform.BackupCoverage{Job: job, Hosts: covered}
+	return &coverage
+}
+
+// HoldBeforeBackup returns the blocker of a guest whose copy might still run when a backup job starts, or else the zero value.
+// It allows for a copy that takes twice as long as predicted.
+func HoldBeforeBackup(nextBackup time.Time, copyTime time.Duration) blocker.Blocker {
+	left := time.Until(nextBackup)
+	if nextBackup.IsZero() || left < -backupMargin || (left-backupMargin)/2 > copyTime {
+		return blocker.Blocker{}
+	}
+	return blocker.New(blocker.Held, "the time before its backup job, which its copy might outlast")
 }
 
 // GapKind says which protection a guest lacks.

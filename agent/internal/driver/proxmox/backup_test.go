@@ -81,7 +81,7 @@ func TestJobOfADeletedPoolHoldsNoGuest(t *testing.T) {
 	} {
 		api := answers{"backup": `[{"id":"j","pool":"old"},{"id":"k","all":1,"node":"a"}]`}
 		dom := readFirst(t, newNode(t, failingPool{api, message}))
-		if (dom.Job != "") != waits || !waits && fmt.Sprint(dom.Backup) != "&{k [a]}" {
+		if (dom.Job != "") != waits || !waits && fmt.Sprint(dom.Backup) != "&{k [a] []}" {
 			t.Errorf("%q: it waits for %q, and is covered by %v", message, dom.Job, dom.Backup)
 		}
 	}

@@ -67,13 +67,13 @@ func TestGuestWaitsForABackupThatIsDueOrUnknown(t *testing.T) {
 func TestBackupCoverage(t *testing.T) {
 	for jobs, want := range map[string]string{
 		`{"id":"j","all":1}`:                                             "<nil>",
-		`{"id":"j","all":1,"node":"a"}`:                                  "&{j [a]}",
+		`{"id":"j","all":1,"node":"a"}`:                                  "&{j [a] []}",
 		`{"id":"j","all":1,"node":"b"}`:                                  "<nil>",
 		`{"id":"j","all":1,"node":"a","enabled":0}`:                      "<nil>",
 		`{"id":"j","all":1,"node":"a","exclude":"99,100"}`:               "<nil>",
 		`{"id":"j","vmid":"1000","node":"a"}`:                            "<nil>",
-		`{"id":"j","vmid":100,"storage":"usb"}`:                          "&{j [a c]}",
-		`{"id":"j","pool":"p","node":"a"},{"id":"k","all":1,"node":"b"}`: "&{j [a b]}",
+		`{"id":"j","vmid":100,"storage":"usb"}`:                          "&{j [a c] []}",
+		`{"id":"j","pool":"p","node":"a"},{"id":"k","all":1,"node":"b"}`: "&{j [a b] []}",
 		`{"id":"j","vmid":"100","node":"a"},{"id":"k","all":1}`:          "<nil>",
 	} {
 		api := answers{"backup": "[" + jobs + "]", "included_volumes": `{"children":[{"id":100}]}`, "storage": `[{"storage":"usb","nodes":"c,a"}]`}

@@ -51,8 +51,8 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 			findings = append(findings, newOK(h.Host, accepts))
 		}
 		add(h.Host, h.Obstacles)
-		if h.BackupLoss != "" {
-			findings = append(findings, newWarning("", h.BackupLoss, "only a drain or `headroom migrate` moves it there; let the job run on all nodes"))
+		if h.BackupLoss != "" && h.Accepts { // otherwise an obstacle says so
+			findings = append(findings, newWarning("", h.BackupLoss, "the planner never moves it there; let the job run on all nodes"))
 		}
 		for _, text := range h.Unchecked {
 			findings = append(findings, newWarning("", text, ""))
