@@ -48,6 +48,8 @@ type VMRules struct {
 	Alias string `json:"alias,omitempty"`
 	// Origins says where a manager has each rule, by the rule in words.
 	Origins map[string]string `json:"origins,omitempty"`
+	// Contradictions names each pair of rules that cannot both hold, by one of the two in words.
+	Contradictions map[string]string `json:"contradictions,omitempty"`
 }
 
 // The states of a CheckedRule.
@@ -62,10 +64,12 @@ const (
 type CheckedRule struct {
 	VM     string `json:"vm"` // UUID
 	VMName string `json:"vm_name"`
-	Host   string `json:"host"`
-	Rule   *Rule  `json:"rule"`           // null if it is not understood
-	State  string `json:"state"`          // holds, broken, unmatched or not-understood
-	Note   string `json:"note,omitempty"` // why it does not hold
+	// IsContradicted is true if the rule is broken by another rule of the VM.
+	IsContradicted bool   `json:"contradicted,omitempty"`
+	Host           string `json:"host"`
+	Rule           *Rule  `json:"rule"`           // null if it is not understood
+	State          string `json:"state"`          // holds, broken, unmatched or not-understood
+	Note           string `json:"note,omitempty"` // why it does not hold
 	// Origin is where a manager has the rule, such as in which tag.
 	Origin string `json:"origin,omitempty"`
 	// IsTooNew is true if an older agent would not migrate a VM with this rule. Note names its host.
@@ -78,7 +82,7 @@ func (r *CheckedRule) Warning() string {
 	switch {
 	case r.Rule == nil:
 		return "a rule is not understood: " + r.Note
-	case r.IsTooNew, r.State == RuleUnmatched, r.State == RuleBroken && r.Rule.Level != rulekind.Should && r.Rule.Level != rulekind.ShouldNot:
+	case r.IsTooNew, r.IsContradicted, r.State == RuleUnmatched, r.State == RuleBroken && r.Rule.Level != rulekind.Should && r.Rule.Level != rulekind.ShouldNot:
 		return fmt.Sprintf("rule %q: %s", r.Rule, r.Note)
 	}
 	return ""

@@ -10,6 +10,7 @@ import (
 
 	"libvirt.org/go/libvirtxml"
 
+	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
 )
@@ -55,6 +56,7 @@ func parseDomain(text string) (Domain, error) {
 		if d.Metadata, err = findMetadata(x.Metadata.XML); err != nil {
 			d.Block(err.Error())
 		}
+		rules.NoteContradictions(&d)
 		if manager := managerOf(x.Metadata.XML); manager != "" {
 			d.AddBlocker(blocker.New(blocker.TiedToHost, manager+" manages it").WithRemedy("move it with " + manager))
 		}

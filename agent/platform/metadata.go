@@ -39,6 +39,9 @@ type Metadata struct {
 	// such as one with NAT. It then loses its connections there.
 	LeavesPrivateNetworks bool
 
+	// OverruledMode is a second mode in the XML, which is less strict than Mode.
+	OverruledMode string `json:"-"`
+
 	// RulesXML is the element as the owner wrote it, without the stamp; "" if Encode would write
 	// the same. RulesProblem says what in it is not understood. Such a VM does not move.
 	RulesXML, RulesProblem string

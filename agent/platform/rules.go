@@ -94,14 +94,16 @@ func (r *ruleReader) readPolicy(policy *element) {
 }
 
 func (r *ruleReader) readPolicyAttribute(name, value string) {
+	if name == rulekind.Mode {
+		r.readMode(value)
+		return
+	}
 	if before, ok := r.given[name]; ok && !strings.EqualFold(before, value) {
 		r.refuse("%s is both %.40q and %.40q: keep one", name, before, value)
 		return
 	}
 	r.given[name] = value
 	switch {
-	case name == "mode":
-		r.rules.Mode, _ = r.readWord(name, value, rulekind.Find(name).Values)
 	case name == rulekind.Priority:
 		r.rules.Priority, _ = r.readWord(name, value, rulekind.Find(name).Values)
 	case name == "disks":
@@ -116,6 +118,22 @@ func (r *ruleReader) readPolicyAttribute(name, value string) {
 		r.refuse("%s is an element, not an attribute: write <%s>NAME</%s> in <policy>", name, name, name)
 	default:
 		r.refuse("<policy> has no attribute %s%s", name, names.Advise(name, policyAttributes))
+	}
+}
+
+// readMode keeps the stricter mode if several policies give one.
+func (r *ruleReader) readMode(value string) {
+	mode, _ := r.readWord(rulekind.Mode, value, rulekind.Find(rulekind.Mode).Values)
+
+	switch before := r.rules.Mode; {
+	case mode == "" || mode == before:
+	case before == "":
+		r.rules.Mode = mode
+	case rulekind.ChooseStricterMode(before, mode) == mode:
+		r.rules.Mode = mode
+		r.rules.OverruledMode = before
+	default:
+		r.rules.OverruledMode = mode
 	}
 }
 

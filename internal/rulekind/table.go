@@ -190,3 +190,12 @@ func FindEffect(kind, level string) Effect { return Find(kind).FindLevel(level).
 func HasAlternatives(kind, level string) bool {
 	return Find(kind).Subject == Hosts && FindEffect(kind, level).Attracts()
 }
+
+// ChooseStricterMode returns the mode that leaves less to headroom.
+func ChooseStricterMode(a, b string) string {
+	modes := Find(Mode).Values // the strictest is the first
+	if slices.Index(modes, b) < slices.Index(modes, a) {
+		return b
+	}
+	return a
+}

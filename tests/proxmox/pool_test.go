@@ -32,7 +32,7 @@ func TestGuideTagsAPoolAndKeepsOtherTags(t *testing.T) {
 
 	c := &Cluster{state: newState()}
 	c.rights = auditorRights
-	c.guests[100] = &guest{vmid: 100, node: "h0", pool: "prod", config: object{"tags": "linux;plb_pin_h0"}}
+	c.guests[100] = &guest{vmid: 100, node: "h0", pool: "prod", config: object{"tags": "headroom.mode.auto;headroom.pin;linux;plb_pin_h0"}}
 	c.guests[101] = &guest{vmid: 101, node: "h0", pool: "prod", config: object{}}
 	c.guests[102] = &guest{vmid: 102, node: "h1", pool: "prod", config: object{"tags": "headroom.mode.advise;db"}}
 	c.guests[103] = &guest{vmid: 103, node: "h1", pool: "production", config: object{}}
@@ -50,7 +50,7 @@ func TestGuideTagsAPoolAndKeepsOtherTags(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 
 	output, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput()
-	const want = `set /nodes/h0/qemu/100/config --tags linux;plb_pin_h0;headroom.mode.advise
+	const want = `set /nodes/h0/qemu/100/config --tags headroom.pin;linux;plb_pin_h0;headroom.mode.advise
 set /nodes/h1/qemu/102/config --tags db;headroom.mode.advise
 set /nodes/h2/lxc/105/config --tags headroom.mode.advise
 `

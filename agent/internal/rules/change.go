@@ -167,10 +167,8 @@ func whyMisused(r api.Rule) string {
 
 // findContradiction says which rule of a list cannot hold together with a new one; empty: none.
 func findContradiction(list []api.Rule, r api.Rule) string {
-	// Traffic is a fact and no wish: replicas have much of it, and still run apart.
-	isWish := func(r api.Rule) bool { return namesVMs(r) && findEffect(r) != rulekind.SaveTraffic }
 	for _, old := range list {
-		if isWish(old) && isWish(r) && findEffect(old).Attracts() != findEffect(r).Attracts() && hasSameValue(old, r) {
+		if old.Kind != r.Kind && contradicts(old, r) { // a rule of the same kind is replaced
 			return fmt.Sprintf("the VM has the rule %q: remove that first", old)
 		}
 	}

@@ -91,6 +91,11 @@ func Check(hosts []Host, only string) []api.CheckedRule {
 				line.Rule = &r
 				line.Origin = vm.Origins[r.String()]
 				line.State, line.Note = c.checkRule(vm, r)
+				line.IsContradicted = vm.Contradictions[r.String()] != ""
+				if line.IsContradicted {
+					line.State = api.RuleBroken
+					line.Note = vm.Contradictions[r.String()]
+				}
 				out = append(out, line)
 			}
 		}

@@ -29,6 +29,7 @@ func Describe(dom *platform.Domain) api.VMRules {
 	described := api.VMRules{
 		VM: dom.ID, Name: dom.Name, Alias: dom.Alias,
 		Rules: List(&dom.Metadata), Origins: dom.RuleOrigins, Problem: dom.Metadata.RulesProblem,
+		Contradictions: dom.RuleContradictions,
 	}
 
 	pin := api.Rule{Kind: rulekind.Pin, Value: pinHere}

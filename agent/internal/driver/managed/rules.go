@@ -14,14 +14,29 @@ import (
 // ReadRules gives a VM the rules that its owner wrote in the manager, by where they stand there, such
 // as the key of a setting. A VM with a rule that is not understood does not move.
 func ReadRules(dom *platform.Domain, written map[string][]api.Rule) {
+	var all []rules.Written
+	var refusedPlace string
+	var refusal error
+
 	for _, place := range slices.Sorted(maps.Keys(written)) {
-		next := dom.Metadata.Clone()
-		if err := rules.Change(&next, api.RuleChange{Add: written[place]}); err != nil {
-			RefuseRule(dom, place, strings.TrimPrefix(err.Error(), api.ErrInvalid.Error()+": "))
-			return
+		var alone platform.Metadata
+		if refusal = rules.Change(&alone, api.RuleChange{Add: written[place]}); refusal != nil {
+			refusedPlace = place
+			break
 		}
-		rules.NoteOrigin(dom, &next, place)
-		dom.Metadata = next
+		for _, r := range rules.List(&alone) {
+			all = append(all, rules.Written{Rule: r, Origin: place})
+		}
+	}
+
+	if dom.Metadata.RulesProblem != "" { // the driver has refused one already
+		return
+	}
+	if err := rules.Merge(dom, all); refusal == nil && err != nil {
+		refusedPlace, refusal = "its rules", err
+	}
+	if refusal != nil {
+		RefuseRule(dom, refusedPlace, strings.TrimPrefix(refusal.Error(), api.ErrInvalid.Error()+": "))
 	}
 }
 

@@ -2,12 +2,16 @@ package proxmox
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/rulekind"
+	"headroom/planner/hostname"
 )
 
 // applyProxLB translates the tags of the balancer ProxLB. As there, only the beginning of a tag selects its kind,
@@ -42,6 +46,41 @@ func (c *cluster) translatePin(node string) api.Rule {
 		}
 	}
 	return api.Rule{Kind: "host", Level: "should", Value: node}
+}
+
+// intersectPins leaves the nodes that both our tags and those of ProxLB require. As one list of alternatives, each set would
+// loosen the other. If they share no node, it changes nothing, and returns a rule of each set.
+func intersectPins(written map[string][]api.Rule) (ours, theirs rules.Written, areDisjoint bool) {
+	var own, pins []rules.Written
+	for _, origin := range slices.Sorted(maps.Keys(written)) {
+		r := written[origin][0]
+		required := rules.Written{Rule: api.Rule{Kind: rulekind.Host, Level: rulekind.Must, Value: r.Value}, Origin: origin}
+
+		switch {
+		case !strings.EqualFold(r.Kind, rulekind.Host) || !strings.EqualFold(cmp.Or(r.Level, rulekind.Must), rulekind.Must):
+		case strings.HasPrefix(origin, "tag plb_"):
+			pins = append(pins, required)
+		default:
+			own = append(own, required)
+		}
+	}
+	if len(own) == 0 || len(pins) == 0 {
+		return ours, theirs, false
+	}
+
+	isIn := func(set []rules.Written, w rules.Written) bool {
+		return slices.ContainsFunc(set, func(other rules.Written) bool { return hostname.Same(other.Value, w.Value) })
+	}
+	if !slices.ContainsFunc(pins, func(pin rules.Written) bool { return isIn(own, pin) }) {
+		return own[0], pins[0], true
+	}
+
+	for _, w := range slices.Concat(own, pins) {
+		if !isIn(own, w) || !isIn(pins, w) {
+			delete(written, w.Origin)
+		}
+	}
+	return ours, theirs, false
 }
 
 // translateAntiAffinity follows ProxLB, which lets guests share a node if their group outnumbers the nodes.

@@ -26,8 +26,12 @@ var valuePrefixes = []string{"group", "zone", "zones"}
 func (c *cluster) applyRules(dom *platform.Domain, g *guest) {
 	written := readTags(string(g.Tags))
 	c.applyProxLB(dom, g, written)
+	ours, theirs, areDisjoint := intersectPins(written)
 	c.applyHA(dom, written)
 	managed.ReadRules(dom, written)
+	if areDisjoint {
+		rules.AddContradiction(dom, ours, theirs)
+	}
 	c.applyBalancer(dom)
 }
 

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
+	"headroom/internal/rulekind"
 	"headroom/internal/shell"
 )
 
@@ -32,7 +33,7 @@ func (m *Manager) FindRuleCommand(dom *platform.Domain, changed *platform.Metada
 	tags := slices.Clone(before)
 	for _, r := range subtractRules(&dom.Metadata, changed) {
 		origin := cmp.Or(dom.RuleOrigins[r.String()], "tag "+formatTag(r))
-		kept := slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return origin == "tag "+tag })
+		kept := slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return origin == "tag "+tag || setsSameSingleKind(tag, r) })
 		if len(kept) == len(tags) {
 			out.OtherSteps = append(out.OtherSteps, "remove the "+origin)
 		}
@@ -54,6 +55,12 @@ func (m *Manager) FindRuleCommand(dom *platform.Domain, changed *platform.Metada
 		out.Command = formatTagCommand(&active[i], tags)
 	}
 	return out, nil
+}
+
+// setsSameSingleKind finds the tags that a rule has overruled, such as a second mode. They would apply once that is removed.
+func setsSameSingleKind(tag string, r api.Rule) bool {
+	written := readTags(tag)["tag "+tag]
+	return len(written) > 0 && strings.EqualFold(written[0].Kind, r.Kind) && rulekind.Find(r.Kind).IsSingle
 }
 
 func formatTagCommand(g *guest, tags []string) string {
