@@ -14,8 +14,8 @@ const (
 	SubjectHACrowding = "ha-memory"
 )
 
-// HACrowdingRemedy is what keeps HA from overfilling a host.
-const HACrowdingRemedy = "set HA's scheduler to `static` in the datacenter's options, and give several nodes the same priority in HA's rules"
+// HACrowdingRemedy is that of the problem in health. Only the capacity report knows which change helps.
+const HACrowdingRemedy = "run `headroom capacity`: it says how much memory would lack, and names a setting of HA if one prevents that"
 
 // EndangeredGuest is one that HA may send to a host on which it cannot start.
 type EndangeredGuest struct {
@@ -26,12 +26,20 @@ type EndangeredGuest struct {
 	Reason string `json:"reason"`
 	// IsUnchecked means that Reason only says why it is unknown whether the guest can start there.
 	IsUnchecked bool `json:"unchecked,omitempty"`
+	// LacksAgent is true if that is because Host has no agent.
+	LacksAgent bool `json:"lacks_agent,omitempty"`
 }
 
 // OverfilledHost is one to which HA would send more guests than its memory holds.
 type OverfilledHost struct {
 	Host     string  `json:"host"`
 	ShortMiB float64 `json:"short_mib"`
+	// FitsAtMeasuredUse is true if the memory lacks only if the guests boot at their full size.
+	FitsAtMeasuredUse bool `json:"fits_at_measured_use,omitempty"`
+	// WhyUnknown says why HA's choice cannot be predicted. The other fields then have the worst case.
+	WhyUnknown string `json:"why_unknown,omitempty"`
+	// Remedy is a change of HA's settings that is predicted to prevent it; empty: none was found.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // ListEndangered names the guests that HA may send to a host on which they are known not to start.
@@ -47,10 +55,17 @@ func (l Loss) ListEndangered() (guests []string) {
 // listRecoveryCauses returns what speaks against N+1 if HA chooses the hosts.
 func (c Capacity) listRecoveryCauses() (causes []VerdictCause) {
 	var endangered, overfilled, unchecked []string
+	var whyUnknown string
+	fitsAtMeasuredUse := true
 	for _, l := range c.Hosts {
 		endangered = append(endangered, l.ListEndangered()...)
-		if l.Overfilled != nil {
-			overfilled = append(overfilled, l.Overfilled.Host)
+		switch o := l.Overfilled; {
+		case o == nil:
+		case o.WhyUnknown != "":
+			whyUnknown = o.WhyUnknown
+		default:
+			overfilled = append(overfilled, o.Host)
+			fitsAtMeasuredUse = fitsAtMeasuredUse && o.FitsAtMeasuredUse
 		}
 		for _, g := range l.Endangered {
 			if g.IsUnchecked {
@@ -64,15 +79,28 @@ func (c Capacity) listRecoveryCauses() (causes []VerdictCause) {
 			Text: "N+1 not met: after a failure, HA may choose a node that cannot start " + names.ListFew(endangered) + "."})
 	}
 	if len(overfilled) > 0 {
-		causes = append(causes, VerdictCause{Code: CauseFailoverLost, Subject: SubjectHACrowding,
-			Text: "N+1 at risk: the guests would fit after a failure, but HA would overfill the memory of " + listOnce(overfilled) + "."})
+		text := "N+1 at risk: the guests would fit after a failure, but HA would overfill the memory of " + listOnce(overfilled)
+		if fitsAtMeasuredUse {
+			text += atFullSize
+		}
+		causes = append(causes, VerdictCause{Code: CauseFailoverLost, Subject: SubjectHACrowding, Text: text + "."})
 	}
 	if len(unchecked) > 0 {
 		causes = append(causes, VerdictCause{Code: CauseNotChecked, Subject: SubjectHARecovery, IsUnknown: true,
 			Text: "HA may restart guests on " + listOnce(unchecked) + ", where headroom could not check that they start."})
 	}
+	if whyUnknown != "" {
+		causes = append(causes, VerdictCause{
+			Code:      CauseNotChecked,
+			Subject:   SubjectHACrowding,
+			IsUnknown: true,
+			Text:      "It is not known whether HA would overfill a node after a failure: " + whyUnknown + ".",
+		})
+	}
 	return causes
 }
+
+const atFullSize = " if they boot at full size"
 
 func listOnce(hosts []string) string {
 	slices.Sort(hosts)
@@ -92,9 +120,20 @@ func (l Loss) ExplainRecovery() (sentences []string) {
 		}
 	}
 
-	if o := l.Overfilled; o != nil {
-		sentences = append(sentences, fmt.Sprintf("Without %s, HA would send %s more guests than its memory holds, by %s.",
-			l.Name, o.Host, measure.Size(o.ShortMiB)))
+	if l.Overfilled != nil {
+		sentences = append(sentences, "Without "+l.Name+", "+l.Overfilled.explain()+".")
 	}
 	return sentences
+}
+
+func (o *OverfilledHost) explain() string {
+	if o.WhyUnknown != "" {
+		return fmt.Sprintf("HA may send %s more guests than its memory holds. Its choice is not known: %s", o.Host, o.WhyUnknown)
+	}
+
+	text := fmt.Sprintf("HA would send %s more guests than its memory holds, by %s", o.Host, measure.Size(o.ShortMiB))
+	if o.FitsAtMeasuredUse {
+		text += atFullSize
+	}
+	return text
 }

@@ -85,7 +85,7 @@ const (
 	Dynamic Scheduler = "dynamic"
 )
 
-// Counting says which guests the scheduler "basic" counts.
+// Counting says which guests the schedulers "basic" and "static" count.
 type Counting string
 
 // The ways to count. Version 5.1.2 of the HA manager began to count all.
@@ -100,8 +100,14 @@ type Manager struct {
 	Node string `json:"node"`
 	// Open are the nodes that are online and not in maintenance mode.
 	Open []string `json:"open"`
-	// Countings has each way in which HA may count guests. It is empty if HA chooses by load, which is not predicted.
-	Countings []Counting `json:"countings,omitempty"`
+	// Scheduler is empty from an agent of 0.9.0.
+	Scheduler Scheduler `json:"scheduler,omitempty"`
+	// Countings has each way in which Basic may count guests. For another scheduler, LoadCountings has them instead,
+	// because 0.9.0 takes any Countings for Basic.
+	Countings     []Counting `json:"countings,omitempty"`
+	LoadCountings []Counting `json:"load_countings,omitempty"`
+	// OwnMiB is the memory that the machine uses beside its guests. KSM can make it negative. Nil: it is not known.
+	OwnMiB *float64 `json:"own_mib,omitempty"`
 	// HasGroups is true for version 8, which has no rules, and for version 9 until HA has converted the groups.
 	HasGroups bool `json:"has_groups,omitempty"`
 	// Members are by the name of each rule of the node's resources.
@@ -109,7 +115,22 @@ type Manager struct {
 	// TakenNames are those that begin with NamePrefix, of all rules or groups, also if these are disabled or unused.
 	TakenNames []string `json:"taken_names,omitempty"`
 	// Stopped are the node's resources that HA recovers without starting them. It counts them while it places the others.
-	Stopped []Resource `json:"stopped,omitempty"`
+	Stopped []StoppedResource `json:"stopped,omitempty"`
+}
+
+// StoppedResource is a resource that does not run.
+type StoppedResource struct {
+	Resource
+	// Configured is as in Guest.
+	Configured Load `json:"configured,omitzero"`
+}
+
+// GuestFacts is what a node knows of one of its running guests.
+type GuestFacts struct {
+	// Resource is nil unless HA would recover the guest.
+	Resource *Resource
+	// Configured is as in Guest.
+	Configured Load
 }
 
 // Counter chooses nodes as the scheduler "basic" does: that with the fewest guests, and then by name.

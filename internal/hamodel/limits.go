@@ -8,8 +8,10 @@ import (
 
 // Limits of what a peer reports, far above those of a real cluster.
 const (
-	maxNodes     = 256
-	maxResources = 1 << 14
+	maxNodes         = 256
+	maxResources     = 1 << 14
+	maxAmount        = 1 << 32 // CPUs or MiB
+	maxSchedulerName = 64
 )
 
 // Names end up in printed commands, where none may pass for a flag or a list.
@@ -35,11 +37,22 @@ func (m *Manager) IsValid() bool {
 	if len(m.TakenNames) > maxResources || slices.ContainsFunc(m.TakenNames, isInvalidName) {
 		return false
 	}
-	if len(m.Stopped) > maxResources || slices.ContainsFunc(m.Stopped, func(r Resource) bool { return !r.IsValid() }) {
+	if len(m.Stopped) > maxResources || slices.ContainsFunc(m.Stopped, isInvalidStopped) {
 		return false
 	}
-	return !isInvalidName(m.Node) && len(m.Open) <= maxNodes && !slices.ContainsFunc(m.Open, isInvalidName) && len(m.Countings) <= 2
+	if m.OwnMiB != nil && math.Abs(*m.OwnMiB) > maxAmount {
+		return false
+	}
+	if len(m.Scheduler) > maxSchedulerName || len(m.Countings)+len(m.LoadCountings) > 2 {
+		return false
+	}
+	return !isInvalidName(m.Node) && len(m.Open) <= maxNodes && !slices.ContainsFunc(m.Open, isInvalidName)
 }
+
+func isInvalidStopped(r StoppedResource) bool { return !r.IsValid() || !r.Configured.IsValid() }
+
+// IsValid checks the report of a peer.
+func (l Load) IsValid() bool { return min(l.CPUs, l.MiB) >= 0 && max(l.CPUs, l.MiB) <= maxAmount }
 
 // IsValid checks the report of a peer. It accepts nil.
 func (r *Resource) IsValid() bool {

@@ -1,9 +1,7 @@
 package hamodel
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"headroom/internal/measure"
@@ -17,11 +15,15 @@ type Node struct {
 	Manager
 	// Host is its name in headroom.
 	Host string
-	// MemoryMiB is all that the machine has; 0: not known. FreeMiB is what its guests do not need.
+	// MemoryMiB is all that the machine has; 0: not known. FreeMiB is what its guests do not need, nor those that
+	// are off in their usual hours.
 	MemoryMiB, FreeMiB float64
-	// Guests are those under HA. Others counts the rest.
+	// CPUs counts its threads; 0: not known. Use is what the whole machine uses now.
+	CPUs float64
+	Use  Load
+	// Guests are those under HA. Others has Guest.Configured of each other one.
 	Guests []Guest
-	Others int
+	Others []Load
 }
 
 // Guest is a resource with what the other nodes say about it.
@@ -30,6 +32,8 @@ type Guest struct {
 	VM, Name string
 	// SizeMiB is the memory that it may take when it boots, and NeedMiB what it usually needs.
 	SizeMiB, NeedMiB float64
+	// Configured is its size for HA's scheduler. The zero value means that it is not known.
+	Configured Load
 	// IsTied is true if it is known that no other node can run it.
 	IsTied bool
 	// Refusals are by node. Unwanted are the nodes that headroom's own rules forbid, which HA does not know.
@@ -44,6 +48,8 @@ type Refusal struct {
 	Text string
 	// IsUnchecked means that Text only says why this is not known.
 	IsUnchecked bool
+	// LacksAgent is one such cause.
+	LacksAgent bool
 }
 
 // Hazard is a guest that may stay down after the failure of its node, although another node could run it.
@@ -55,18 +61,16 @@ type Hazard struct {
 	Refusal
 }
 
-// Crowding is a node that may run out of memory after the failure of another.
-type Crowding struct {
-	From, To *Node
-	// IsCertain means that HA's choice is known, and that the guests' usual needs exceed the free memory by ShortMiB.
-	IsCertain bool
-	ShortMiB  float64
-}
-
 // Recovery is what can go wrong when HA recovers the guests of one failed node.
 type Recovery struct {
 	Hazards   []Hazard
 	Crowdings []Crowding // at most one for each failed node
+}
+
+// Add appends the findings of another cluster.
+func (r *Recovery) Add(other Recovery) {
+	r.Hazards = append(r.Hazards, other.Hazards...)
+	r.Crowdings = append(r.Crowdings, other.Crowdings...)
 }
 
 func (c Cluster) findNode(name string) *Node {
@@ -99,7 +103,7 @@ func (c Cluster) checkStart(g *Guest, name string) Refusal {
 	case g.Lacks[name] != "":
 		return Refusal{Text: g.Lacks[name]}
 	case node == nil:
-		return Refusal{Text: "no agent has reported on it", IsUnchecked: true}
+		return Refusal{Text: "no agent has reported on it", IsUnchecked: true, LacksAgent: true}
 	case node.MemoryMiB > 0 && g.SizeMiB > node.MemoryMiB:
 		needed, total := measure.Sizes(g.SizeMiB, node.MemoryMiB)
 		return Refusal{Text: fmt.Sprintf("it needs %s of memory, and that node has %s in all", needed, total)}
@@ -137,130 +141,6 @@ func (c Cluster) findHazard(g *Guest, from *Node) (found Hazard, isFound bool) {
 	return found, hasAlternative
 }
 
-// arrivals has the guests that each node gets, by its name.
-type arrivals map[string][]*Guest
-
-// predictArrivals returns one outcome for each way in which HA may choose, and whether these are complete. If they are not,
-// the single outcome has only the guests that have one choice.
-func (c Cluster) predictArrivals(failed *Node) (outcomes []arrivals, isComplete bool) {
-	isReported := func(name string) bool { return c.findNode(name) != nil }
-	if len(failed.Countings) == 0 || slices.ContainsFunc(failed.Open, func(name string) bool { return !isReported(name) }) {
-		return []arrivals{collectArrivals(failed, keepSingleChoice)}, false
-	}
-
-	for _, counting := range failed.Countings {
-		counter := NewCounter(c.countGuests(counting))
-		counter.byGroup = c.locateGroups(failed)
-		outcomes = append(outcomes, collectArrivals(failed, func(g *Guest, choices []string) []string {
-			return []string{counter.Place(g.Group, choices)}
-		}))
-	}
-	return outcomes, true
-}
-
-// locateGroups returns the surviving nodes on which partners run. HA sends the other partners there.
-func (c Cluster) locateGroups(failed *Node) map[ID]string {
-	nodes := map[ID]string{}
-	for _, n := range c {
-		for i := range n.Guests {
-			if group := n.Guests[i].Group; group != "" && n != failed {
-				nodes[group] = n.Node
-			}
-		}
-	}
-	return nodes
-}
-
-func keepSingleChoice(_ *Guest, choices []string) []string {
-	if len(choices) > 1 {
-		return nil
-	}
-	return choices
-}
-
-func keepAllChoices(_ *Guest, choices []string) []string { return choices }
-
-func collectArrivals(failed *Node, choose func(g *Guest, choices []string) []string) arrivals {
-	guests := make([]*Guest, len(failed.Guests))
-	for i := range guests {
-		guests[i] = &failed.Guests[i]
-	}
-	for _, r := range failed.Stopped {
-		guests = append(guests, &Guest{Resource: r, isStopped: true})
-	}
-	slices.SortFunc(guests, func(a, b *Guest) int { return cmp.Compare(a.ID, b.ID) })
-
-	out := arrivals{}
-	for _, g := range guests {
-		choices := g.ListChoices(failed.Open, failed.Node)
-		if len(choices) == 0 {
-			continue
-		}
-		for _, name := range choose(g, choices) {
-			if !g.isStopped {
-				out[name] = append(out[name], g)
-			}
-		}
-	}
-	return out
-}
-
-func (c Cluster) countGuests(counting Counting) map[string]int {
-	counts := map[string]int{}
-	for _, n := range c {
-		counts[n.Node] = len(n.Guests)
-		if counting == CountsAll {
-			counts[n.Node] += n.Others
-		}
-	}
-	return counts
-}
-
-// findFullest returns the node that lacks the most memory for its arrivals; nil: none lacks any.
-func (c Cluster) findFullest(a arrivals, sizeOf func(*Guest) float64) (fullest *Node, shortMiB float64) {
-	for _, name := range slices.Sorted(maps.Keys(a)) {
-		node := c.findNode(name)
-		if node == nil {
-			continue
-		}
-
-		short := -node.FreeMiB
-		for _, g := range a[name] {
-			short += sizeOf(g)
-		}
-		if short > shortMiB {
-			fullest, shortMiB = node, short
-		}
-	}
-	return fullest, shortMiB
-}
-
-// findCrowding is certain only if each outcome overfills a node with the guests' usual needs.
-func (c Cluster) findCrowding(failed *Node) (Crowding, bool) {
-	outcomes, isComplete := c.predictArrivals(failed)
-
-	certain := Crowding{From: failed, IsCertain: true}
-	for _, outcome := range outcomes {
-		certain.To, certain.ShortMiB = c.findFullest(outcome, func(g *Guest) float64 { return g.NeedMiB })
-		if certain.To == nil {
-			break
-		}
-	}
-	if certain.To != nil {
-		return certain, true
-	}
-
-	if !isComplete {
-		outcomes = []arrivals{collectArrivals(failed, keepAllChoices)}
-	}
-	for _, outcome := range outcomes {
-		if to, _ := c.findFullest(outcome, func(g *Guest) float64 { return g.SizeMiB }); to != nil {
-			return Crowding{From: failed, To: to}, true
-		}
-	}
-	return Crowding{}, false
-}
-
 // WhyWorseThan names a certain fault that an earlier result does not have; empty: there is none.
 func (r Recovery) WhyWorseThan(before Recovery) string {
 	for _, h := range r.Hazards {
@@ -271,8 +151,8 @@ func (r Recovery) WhyWorseThan(before Recovery) string {
 	}
 
 	for _, c := range r.Crowdings {
-		wasKnown := slices.ContainsFunc(before.Crowdings, func(b Crowding) bool { return b.From.Host == c.From.Host && b.IsCertain })
-		if c.IsCertain && !wasKnown {
+		wasKnown := slices.ContainsFunc(before.Crowdings, func(b Crowding) bool { return b.From.Host == c.From.Host && b.WhyUnknown == "" })
+		if c.WhyUnknown == "" && !wasKnown {
 			return fmt.Sprintf("after the failure of %s, HA would overfill the memory of %s", c.From.Host, c.To.Host)
 		}
 	}

@@ -8,7 +8,7 @@ func TestGuestJoinsItsPartnerOnAnotherNode(t *testing.T) {
 	c[1].FreeMiB = 2048
 
 	crowding, _ := c.findCrowding(c[0])
-	if !crowding.IsCertain || crowding.To != c[2] {
+	if crowding.WhyUnknown != "" || crowding.To != c[2] {
 		t.Errorf("got %+v, want the partner's node c, although b has fewer guests", crowding)
 	}
 }

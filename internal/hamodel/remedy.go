@@ -22,7 +22,8 @@ type restriction struct {
 }
 
 // ListCommands returns the commands that restrict the guests of some hazards to the nodes on which they can start.
-// The new rules include the present node with its priority, and so move nothing.
+// The new rules include the present node with its priority, and so move nothing. A guest gets no rule while a node
+// that it may use is unchecked, because the rule would exclude that node for good.
 func (c Cluster) ListCommands(hazards []Hazard) []string {
 	restrictions := c.listRestrictions(hazards)
 	if len(restrictions) == 0 {
@@ -51,7 +52,7 @@ func (c Cluster) hasGroups() bool {
 func (c Cluster) listRestrictions(hazards []Hazard) (restrictions []*restriction) {
 	isHandled := map[ID]bool{}
 	for _, h := range hazards {
-		if isHandled[h.Guest.ID] {
+		if isHandled[h.Guest.ID] || h.IsUnchecked {
 			continue
 		}
 		nodes := c.restrictNodes(h.Guest, h.From)
@@ -97,6 +98,10 @@ func (c Cluster) listPartners(g *Guest) (partners []*Guest, nodes []string) {
 func (c Cluster) restrictNodes(g *Guest, from *Node) string {
 	partners, occupied := c.listPartners(g)
 
+	if slices.ContainsFunc(partners, func(partner *Guest) bool { return c.hasUncheckedNode(partner, from) }) {
+		return ""
+	}
+
 	safe := c.listCandidates(&g.Rule, from)
 	var unwanted []string
 	for i, partner := range partners {
@@ -115,6 +120,14 @@ func (c Cluster) restrictNodes(g *Guest, from *Node) string {
 		}
 	}
 	return ""
+}
+
+// hasUncheckedNode reports whether it is unknown for an open node that a guest's rule allows whether the guest starts there.
+func (c Cluster) hasUncheckedNode(g *Guest, from *Node) bool {
+	return slices.ContainsFunc(from.Open, func(name string) bool {
+		isAllowed := !g.Rule.IsStrict || g.Rule.findPriority(name) != unlisted
+		return name != from.Node && isAllowed && c.checkStart(g, name).IsUnchecked
+	})
 }
 
 // mayName is true if a guest can start on a node. A node of its old rule that cannot be asked while it is down also stays.

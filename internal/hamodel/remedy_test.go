@@ -65,6 +65,13 @@ func TestCommands(t *testing.T) {
 			[]string{set + "r --resources vm:1 --nodes 'a:3,b,down:2' --strict 1"}},
 		"one node of version 8 needs groups": {newCluster(nil, Resource{ID: "vm:1", StaysAway: true}).with(func(c Cluster) { c[2].HasGroups = true }),
 			[]string{"ha-manager groupadd recover-vm-1 --nodes 'a,b,c' --restricted 1 --nofailback 1", "ha-manager set vm:1 --group recover-vm-1"}},
+		"no rule excludes a node without an agent": {newCluster(nil, Resource{ID: "vm:1"}).with(func(c Cluster) {
+			c[0].Open = []string{"a", "b", "c", "d", "new"}
+		}), nil},
+		"unless the old rule does": {newCluster(map[string][]ID{"r": {"vm:1"}},
+			Resource{ID: "vm:1", Rule: Rule{Name: "r", IsStrict: true, Priorities: map[string]int{"a": 0, "b": 0, "d": 0}}}).with(func(c Cluster) {
+			c[0].Open = []string{"a", "b", "c", "d", "new"}
+		}), []string{set + "r --resources vm:1 --nodes 'a,b' --strict 1"}},
 		"no rule helps if negative affinity takes the safe nodes": {newCluster(nil,
 			Resource{ID: "vm:1", Apart: map[ID]string{"vm:2": "b", "vm:3": "c"}}), nil},
 	} {

@@ -6,6 +6,7 @@ import (
 
 	"headroom/internal/hamodel"
 	"headroom/planner"
+	"headroom/planner/internal/risk"
 )
 
 // A packing shows that the guests of a failed host have places. This file asks whether the platform's HA manager finds them.
@@ -21,13 +22,21 @@ func (c *Cluster) WithStartCheck(check StartCheck) *Cluster {
 	return &out
 }
 
-// CheckRecovery says what can go wrong when HA recovers the guests of a host, and which commands prevent that.
+// CheckRecovery says what can go wrong when HA recovers the guests of a host.
 // Only the hosts that have told their VMs' devices are checked for those.
-func (c *Cluster) CheckRecovery() (recovery hamodel.Recovery, commands []string) {
-	for _, managed := range c.withoutExpected(isAnyHold).withArrivalsComplete().listHAClusters() {
+func (c *Cluster) CheckRecovery() (recovery hamodel.Recovery) {
+	for _, managed := range c.listHAClusters() {
+		recovery.Add(managed.CheckRecovery())
+	}
+	return recovery
+}
+
+// AdviseOnRecovery is CheckRecovery with the cures of the crowdings, and with the commands that prevent the hazards.
+func (c *Cluster) AdviseOnRecovery() (recovery hamodel.Recovery, commands []string) {
+	for _, managed := range c.listHAClusters() {
 		found := managed.CheckRecovery()
-		recovery.Hazards = append(recovery.Hazards, found.Hazards...)
-		recovery.Crowdings = append(recovery.Crowdings, found.Crowdings...)
+		managed.AddCures(&found)
+		recovery.Add(found)
 		commands = append(commands, managed.ListCommands(found.Hazards)...)
 	}
 	return recovery, commands
@@ -35,25 +44,25 @@ func (c *Cluster) CheckRecovery() (recovery hamodel.Recovery, commands []string)
 
 // whyRecoveryWorse says what HA would do wrong in this cluster, and not in an earlier one; empty: nothing.
 func (c *Cluster) whyRecoveryWorse(before *Cluster) string {
-	after, _ := c.CheckRecovery()
+	after := c.CheckRecovery()
 	if len(after.Hazards)+len(after.Crowdings) == 0 {
 		return ""
 	}
-
-	earlier, _ := before.CheckRecovery()
-	return after.WhyWorseThan(earlier)
+	return after.WhyWorseThan(before.CheckRecovery())
 }
 
 func (c *Cluster) listHAClusters() (clusters []hamodel.Cluster) {
+	settled := c.withoutExpected(isAnyHold).withArrivalsComplete()
+
 	byPlatform := map[string][]*host{}
-	for _, h := range c.hosts {
+	for _, h := range settled.hosts {
 		if h.HA != nil {
 			byPlatform[h.Platform] = append(byPlatform[h.Platform], h)
 		}
 	}
 
 	for _, platform := range slices.Sorted(maps.Keys(byPlatform)) {
-		clusters = append(clusters, c.newHACluster(byPlatform[platform]))
+		clusters = append(clusters, settled.newHACluster(byPlatform[platform]))
 	}
 	return clusters
 }
@@ -81,9 +90,11 @@ func (c *Cluster) newHACluster(hosts []*host) (cluster hamodel.Cluster) {
 			if vm := &h.VMs[i]; vm.HA != nil {
 				node.Guests = append(node.Guests, c.newHAGuest(vm, hosts, refusals[0], nodes))
 				refusals = refusals[1:]
+			} else {
+				node.Others = append(node.Others, vm.findConfiguredSize())
 			}
 		}
-		node.Others = len(h.VMs) + len(h.Containers) - len(node.Guests)
+		node.Others = append(node.Others, make([]hamodel.Load, len(h.Containers))...) // their sizes are not known
 		cluster = append(cluster, node)
 	}
 	return cluster
@@ -92,7 +103,14 @@ func (c *Cluster) newHACluster(hosts []*host) (cluster hamodel.Cluster) {
 // newHANode returns a host without its guests. The nodes that a question has switched off are not open.
 func (c *Cluster) newHANode(h *host) *hamodel.Node {
 	memory := h.SumMemory()
-	node := &hamodel.Node{Manager: *h.HA, Host: h.Name, MemoryMiB: h.Machine.MemoryMiB, FreeMiB: float64(memory.Usable - memory.Needed)}
+	node := &hamodel.Node{
+		Manager:   *h.HA,
+		Host:      h.Name,
+		MemoryMiB: h.Machine.MemoryMiB,
+		FreeMiB:   float64(memory.Usable - memory.Needed - h.kept),
+		CPUs:      float64(h.Machine.Threads),
+		Use:       h.findPresentUse(),
+	}
 
 	node.Open = slices.DeleteFunc(slices.Clone(node.Open), func(name string) bool {
 		id, hasReported := c.haNodes[name]
@@ -101,8 +119,35 @@ func (c *Cluster) newHANode(h *host) *hamodel.Node {
 	return node
 }
 
+// MeasureOwnMemory returns hamodel.Manager.OwnMiB. It needs Machine, and a report that no question has changed.
+func (s *Sheet) MeasureOwnMemory() float64 {
+	return s.Machine.MemoryMiB*s.Machine.MemoryUse - float64(s.SumMemory().Used)
+}
+
+// findPresentUse follows the guests that a question has moved.
+func (h *host) findPresentUse() hamodel.Load {
+	ownMiB := h.MeasureOwnMemory()
+	if h.HA.OwnMiB != nil {
+		ownMiB = *h.HA.OwnMiB
+	}
+
+	return hamodel.Load{
+		CPUs: h.Demand.Demand().At(risk.CPU, risk.Present),
+		MiB:  max(0, ownMiB+float64(h.SumMemory().Used)),
+	}
+}
+
+// findConfiguredSize returns hamodel.Guest.Configured. Without a report of it, only a VM's need tells it.
+func (vm *VM) findConfiguredSize() hamodel.Load {
+	if vm.Configured != (hamodel.Load{}) || vm.Need.Method == planner.MethodRestart {
+		return vm.Configured
+	}
+	return hamodel.Load{CPUs: float64(max(1, vm.Need.VCPUs)), MiB: float64(vm.Need.Memory)}
+}
+
 func (c *Cluster) newHAGuest(vm *VM, hosts []*host, refusals map[planner.HostID]hamodel.Refusal, nodes map[hamodel.ID]string) hamodel.Guest {
 	g := hamodel.Guest{Resource: *vm.HA, VM: string(vm.Need.VM), Name: vm.Need.Name, IsTied: vm.Stays != "", Refusals: map[string]hamodel.Refusal{}}
+	g.Configured = vm.findConfiguredSize()
 	if vm.Need.HugePageKiB == 0 {
 		g.SizeMiB, g.NeedMiB = float64(vm.Need.Memory), float64(vm.Need.OccupiedMemory())
 	}

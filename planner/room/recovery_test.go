@@ -3,6 +3,7 @@ package room
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"headroom/internal/hamodel"
 	"headroom/planner"
@@ -44,5 +45,21 @@ func TestSleepKeepsHAsRecoverySafe(t *testing.T) {
 	}
 	if why := newHACluster("c").CheckSleep("id-d", true).Why; why != "" {
 		t.Errorf("HA does not need d, but: %s", why)
+	}
+}
+
+func TestHAMustLeaveThePlaceOfAGuestThatIsOff(t *testing.T) {
+	for share, isOverfilled := range map[planner.MiB]bool{0.01: false, 1: true} {
+		reports := reportsOf(newHosts(2, 0.1, 0.1)...)
+		for _, s := range reports {
+			s.HA = &hamodel.Manager{Node: s.Name, Open: []string{reports[0].Name, reports[1].Name}}
+		}
+		reports[0].VMs[0].HA = &hamodel.Resource{ID: "vm:100"}
+		reports[1].OffGuests = newOffGuest(share*reports[1].FreeMemory[0], time.Hour)
+
+		crowdings := NewCluster(reports, 0, policy, now).CheckRecovery().Crowdings
+		if (len(crowdings) > 0) != isOverfilled {
+			t.Errorf("with a place of %v of the free memory: %+v", share, crowdings)
+		}
 	}
 }

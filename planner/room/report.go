@@ -103,6 +103,8 @@ type VM struct {
 	Backup *planner.BackupCoverage `json:"backup,omitempty"`
 	// HA is nil unless the platform restarts it after a failure. It is for the agent to set.
 	HA *hamodel.Resource `json:"ha,omitempty"`
+	// Configured is its size for that platform's scheduler, also if HA is nil. It is for the agent to set.
+	Configured hamodel.Load `json:"configured,omitzero"`
 	// Devices is nil unless it was asked for.
 	Devices *Devices `json:"devices,omitempty"`
 	// Arrives says that the VM is still on another host.

@@ -32,9 +32,15 @@ func (u usage) add(other usage) usage {
 
 func (g *guest) findFullSize() usage { return usage{float64(g.cores), float64(g.memoryMiB)} }
 
-// measureGuest follows PVE/HA/Usage/Static.pm and Dynamic.pm. The latter counts a starting guest with its full size.
+// measureGuest follows PVE/HA/Usage/Static.pm and Dynamic.pm. The latter counts a starting guest with its full size,
+// and nothing for one that is recovered only to stay stopped.
 func (c *Cluster) measureGuest(g *guest) usage {
-	if c.findScheduler() == judge.Static || g.process == nil {
+	switch {
+	case c.findScheduler() == judge.Static:
+		return g.findFullSize()
+	case g.process == nil && g.requestedState() == "stopped":
+		return usage{}
+	case g.process == nil:
 		return g.findFullSize()
 	}
 	return usage{g.meanCPU * float64(g.cores), float64(g.usedMiB)}

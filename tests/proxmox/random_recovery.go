@@ -13,17 +13,15 @@ import (
 
 func readRecoveryVerdict(capacity *api.Capacity, node string) judge.RecoveryVerdict {
 	loss := capacity.Hosts[slices.IndexFunc(capacity.Hosts, func(l api.Loss) bool { return l.Name == node })]
-	notesCrowding := func(note string) bool {
-		return strings.HasPrefix(note, "HA does not check free memory") && strings.Contains(note, node)
-	}
+	isOverfilled := loss.Overfilled != nil && loss.Overfilled.WhyUnknown == ""
 
 	switch {
-	case len(loss.Endangered) > 0 || loss.Overfilled != nil:
+	case len(loss.ListEndangered()) > 0 || isOverfilled:
 		return judge.Warned
+	case len(loss.Endangered) > 0 || loss.Overfilled != nil:
+		return judge.Unknown
 	case !loss.Fits:
 		return judge.Denied
-	case slices.ContainsFunc(capacity.Notes, notesCrowding):
-		return judge.Noted
 	}
 	return judge.PlainlyOK
 }

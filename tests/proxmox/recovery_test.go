@@ -245,6 +245,13 @@ func TestNodeWithoutAgentLeavesHARecoveryUnknown(t *testing.T) {
 			t.Errorf("the verdict is %+v, want unknown and no alarm", capacity.Verdict)
 		}
 		expectAnswer(capacity.Verdict, nil)(t, "HA may restart guests on h2")
+
+		if len(capacity.HACommands) > 0 {
+			t.Errorf("these rules would exclude h2 for good: %q", capacity.HACommands)
+		}
+		if endangered := capacity.Hosts[0].Endangered; len(endangered) != 1 || !endangered[0].LacksAgent {
+			t.Errorf("the missing agent is not named: %+v", endangered)
+		}
 	})
 }
 
@@ -260,34 +267,4 @@ func newFilledSite(scheduler judge.Scheduler, counts ...int) *judge.Site {
 		}
 	}
 	return site
-}
-
-func TestCrowdingIsAWarningOnlyIfHAsChoiceIsKnown(t *testing.T) {
-	for name, c := range map[string]struct {
-		site *judge.Site
-		want judge.RecoveryVerdict
-	}{
-		"equal nodes":         {newFilledSite(judge.Basic, 4, 4, 4), judge.PlainlyOK},
-		"few large guests":    {newFilledSite(judge.Basic, 4, 2, 6), judge.Warned},
-		"scheduler with load": {newFilledSite(judge.Static, 4, 2, 6), judge.Noted},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, equalNodes, func(s *simulation) {
-				s.buildSite(c.site)
-				s.startAgents()
-				time.Sleep(10 * time.Minute)
-
-				capacity, isHarmful := s.checkCapacity(), false
-				s.change(func() { isHarmful = len(s.rehearseFailure("h0", "")) > 0 })
-				hasProblem := s.findFailoverProblem(api.SubjectHACrowding) != ""
-
-				if got := readRecoveryVerdict(&capacity, "h0"); got != c.want || !capacity.Fits {
-					t.Errorf("the verdict is %q, want %q: %s", got, c.want, capacity.Summary())
-				}
-				if isWarned := c.want == judge.Warned; isHarmful != isWarned || hasProblem != isWarned || capacity.Verdict.IsOK() == isWarned {
-					t.Errorf("a guest dies: %v; health warns: %v; %s", isHarmful, hasProblem, capacity.Summary())
-				}
-			})
-		})
-	}
 }

@@ -12,6 +12,6 @@ import (
 type Evacuator interface {
 	// DescribeEvacuation asks the platform what that mode would do with this host now; nil: it would move no guest.
 	DescribeEvacuation(ctx context.Context) (*room.Evacuation, error)
-	// DescribeHA returns what is last known of that manager, and of the running guests that it would recover; nil: it has no guests.
-	DescribeHA() (*hamodel.Manager, map[planner.VMID]*hamodel.Resource)
+	// DescribeHA returns what is last known of that manager, and of the running guests; nil: it has no guests.
+	DescribeHA() (*hamodel.Manager, map[planner.VMID]hamodel.GuestFacts)
 }

@@ -30,6 +30,7 @@ func playClusters(ctx context.Context, o *options) (result, error) {
 	judges := make([]*judge.Judge, o.clusters)
 	balancers := make([]proxmox.BalancerResult, o.clusters)
 	failures := make([]error, o.clusters)
+	var tight []proxmox.TightResult
 	hasPassed := runner.RunTest("clusters", func(t *testing.T) {
 		var playing errgroup.Group
 		playing.SetLimit(max(1, o.parallel))
@@ -48,6 +49,8 @@ func playClusters(ctx context.Context, o *options) (result, error) {
 			})
 		}
 		_ = playing.Wait() // failures are the test's
+
+		tight = playTightClusters(ctx, t, o)
 	})
 
 	errFindings := judgeClusters(judges, o.firstSeed)
@@ -57,7 +60,8 @@ func playClusters(ctx context.Context, o *options) (result, error) {
 
 	r := summariseClusters(judges, o.firstSeed)
 	errBalancer := addBalancerFigures(&r, balancers, o.firstSeed)
-	return r, errors.Join(errFindings, errBalancer)
+	errTight := addTightFigures(&r, tight, o.firstSeed)
+	return r, errors.Join(errFindings, errBalancer, errTight)
 }
 
 // judgeClusters returns an error for each finding. A cluster that was not played has no judge.
@@ -111,7 +115,7 @@ func (c *counts) addCoverage(j *judge.Judge) {
 	c.add("N+1 verdicts on a node", float64(j.FailoverVerdicts))
 	c.add("verdicts OK", float64(j.PromisedFailovers))
 	c.add("verdicts not OK, although the judge can restart the guests", float64(j.CautiousFailovers))
-	for _, verdict := range []judge.RecoveryVerdict{judge.PlainlyOK, judge.Noted, judge.Warned, judge.Denied} {
+	for _, verdict := range []judge.RecoveryVerdict{judge.PlainlyOK, judge.Warned, judge.Unknown, judge.Denied} {
 		c.add(nameRecoveries(verdict), float64(j.Recoveries[verdict].All))
 		c.add(nameRecoveries(verdict)+", and a guest was down", float64(j.Recoveries[verdict].Harmful))
 	}
@@ -126,23 +130,22 @@ func summariseClusters(judges []*judge.Judge, firstSeed uint64) result {
 	var figures, coverage counts
 	figures.add("random_clusters", float64(len(judges)))
 	for _, fault := range []judge.Fault{judge.BackupLost, judge.UnsafePlacement, judge.WrongFailover, judge.BrokenDryRun, judge.LeftBehind,
-		judge.WrongRecovery} {
+		judge.WrongRecovery, judge.NeedlessWarning} {
 		figures.add(string(fault), 0)
 	}
-	findings, needless := "", map[judge.Fault]float64{}
+	findings, needlessRefusals := "", 0.0
 	for i, j := range judges {
 		coverage.addCoverage(j)
 		for _, f := range j.Findings {
-			if f.Fault == judge.NeedlessRefusal || f.Fault == judge.NeedlessWarning {
-				needless[f.Fault]++
+			if f.Fault == judge.NeedlessRefusal {
+				needlessRefusals++
 			} else {
 				figures.add(string(f.Fault), 1)
 			}
 			findings += fmt.Sprintf("| %d | %s | %s | %.300s |\n", firstSeed+uint64(i), f.Fault, f.Activity, strings.Join(strings.Fields(f.Text), " "))
 		}
 	}
-	figures.add("needless_refusals_percent", findPercent(needless[judge.NeedlessRefusal], coverage.values[possibleDrains]))
-	figures.add("needless_failover_warnings_percent", findPercent(needless[judge.NeedlessWarning], coverage.values[nameRecoveries(judge.Warned)]))
+	figures.add("needless_refusals_percent", findPercent(needlessRefusals, coverage.values[possibleDrains]))
 	r := result{Figures: figures.values, Sections: []section{
 		{"Random clusters", fmt.Sprintf(clustersMethod, firstSeed, firstSeed+uint64(len(judges))-1), figures.formatTable()},
 		{"What was judged", "The totals of these clusters. Migrations include returns, and those by HA.", coverage.formatTable()},

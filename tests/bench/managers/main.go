@@ -37,7 +37,7 @@ import (
 type options struct {
 	deb, bin, schema, replies, release, out string
 	migrations                              int
-	clusters                                uint
+	clusters, tightClusters                 uint
 	parallel                                int
 	firstSeed                               uint64
 	match                                   regexp.Regexp
@@ -62,7 +62,8 @@ func runBenchmark() {
 	flag.StringVar(&o.out, "out", "", "add each part to this `file`; page, figures and exit code cover the last result of each part in it")
 	flag.IntVar(&o.migrations, "moves", 10, "number of migrations on Incus in which nothing fails")
 	flag.UintVar(&o.clusters, "clusters", 200, "number of random clusters")
-	flag.Uint64Var(&o.firstSeed, "first", 40001, "seed of the first random cluster")
+	flag.UintVar(&o.tightClusters, "tight", 400, "number of tight clusters, on which only N+1 is judged")
+	flag.Uint64Var(&o.firstSeed, "first", 40001, "seed of the first random cluster, and of the first tight one")
 	flag.IntVar(&o.parallel, "parallel", runtime.NumCPU(), "number of random clusters that are played at once")
 	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression, and keep nothing")
 	runner.Main(runner.Benchmark[map[string]*float64]{Name: "managers", Title: "Managers", Summary: pageSummary, Parts: parts, KeepsResults: true,
@@ -144,8 +145,8 @@ func (o *options) checkSelection(isChosen func(parts ...string) bool, isWhole bo
 	switch {
 	case !isWhole && isChosen("replies") && o.replies == "":
 		return errors.New("-only replies needs -replies DIR")
-	case isChosen("clusters") && o.clusters == 0:
-		return errors.New("-clusters must be at least 1")
+	case isChosen("clusters") && min(o.clusters, o.tightClusters) == 0:
+		return errors.New("-clusters and -tight must be at least 1")
 	case o.isPartial() && !slices.ContainsFunc(listCases(isChosen), o.match.MatchString):
 		return fmt.Errorf("-match %s selects no case of the parts advice, incus and proxmox that are chosen", &o.match)
 	}

@@ -8,8 +8,8 @@ type RecoveryVerdict string
 // The verdicts.
 const (
 	PlainlyOK RecoveryVerdict = "plainly OK"
-	Noted     RecoveryVerdict = "OK with a note on crowding"
 	Warned    RecoveryVerdict = "warning about HA"
+	Unknown   RecoveryVerdict = "unknown"
 	Denied    RecoveryVerdict = "guests do not fit"
 )
 
@@ -28,7 +28,7 @@ func (j *Judge) CheckRecovery(node string, verdict RecoveryVerdict, casualties [
 	switch {
 	case verdict == PlainlyOK && len(casualties) > 0:
 		j.Report(WrongRecovery, "the failure of %s is called OK, but costs %s", node, strings.Join(casualties, ", "))
-	case verdict == Warned && !mayHarm && len(casualties) == 0:
+	case (verdict == Warned || verdict == Unknown) && !mayHarm && len(casualties) == 0:
 		j.Report(NeedlessWarning, "no choice of HA leaves a guest of %s down", node)
 	}
 }

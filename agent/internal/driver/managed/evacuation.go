@@ -14,7 +14,7 @@ type Evacuator interface {
 	// DescribeEvacuation is as in driver.Evacuator. ids has the running guests by their Domain.Reference.
 	DescribeEvacuation(ctx context.Context, ids map[string]planner.VMID) (*room.Evacuation, error)
 	// DescribeHA is as in driver.Evacuator, with the guests by their Domain.Reference.
-	DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource)
+	DescribeHA() (*hamodel.Manager, map[string]hamodel.GuestFacts)
 }
 
 var _ driver.Evacuator = (*Driver)(nil)
@@ -29,18 +29,18 @@ func (d *Driver) DescribeEvacuation(ctx context.Context) (*room.Evacuation, erro
 }
 
 // DescribeHA implements driver.Evacuator.
-func (d *Driver) DescribeHA() (*hamodel.Manager, map[planner.VMID]*hamodel.Resource) {
+func (d *Driver) DescribeHA() (*hamodel.Manager, map[planner.VMID]hamodel.GuestFacts) {
 	evacuator, ok := d.manager.(Evacuator)
 	if !ok {
 		return nil, nil
 	}
 
 	manager, byReference := evacuator.DescribeHA()
-	resources := map[planner.VMID]*hamodel.Resource{}
+	guests := map[planner.VMID]hamodel.GuestFacts{}
 	for reference, id := range d.indexReferences() {
-		resources[id] = byReference[reference]
+		guests[id] = byReference[reference]
 	}
-	return manager, resources
+	return manager, guests
 }
 
 func (d *Driver) indexReferences() map[string]planner.VMID {

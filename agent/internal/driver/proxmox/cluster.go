@@ -88,6 +88,8 @@ type resource struct {
 	Status     string `json:"status"`
 	Tags       word   `json:"tags"`
 	IsTemplate number `json:"template"`
+	CPUs       number `json:"maxcpu"`
+	Memory     number `json:"maxmem"` // bytes
 }
 
 func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) {

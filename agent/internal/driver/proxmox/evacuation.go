@@ -37,7 +37,11 @@ func (m *Manager) DescribeEvacuation(ctx context.Context, ids map[string]planner
 	if err != nil {
 		return nil, err
 	}
-	for _, counting := range c.ha.listCountings(o) {
+	if o.findScheduler() != hamodel.Basic {
+		return &evacuation, nil
+	}
+
+	for _, counting := range c.ha.listCountings() {
 		evacuation.Tallies = append(evacuation.Tallies, c.countGuests(counting))
 	}
 	return &evacuation, nil

@@ -5,13 +5,15 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
+	"headroom/agent/units"
 	"headroom/internal/hamodel"
 )
 
 // DescribeHA returns what the last answers say about HA, and about the running guests of this node by their Domain.Reference.
-func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource) {
+func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]hamodel.GuestFacts) {
 	c, _ := m.cluster.Last()
 	if len(c.ha.services) == 0 {
 		return nil, nil
@@ -19,31 +21,65 @@ func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]*hamodel.Resource) 
 	o, _ := m.options.Last()
 	list, _ := m.list.Last()
 
-	manager := &hamodel.Manager{Node: c.node, Open: c.listOpenNodes(), Countings: c.ha.listCountings(o), HasGroups: c.ha.hasGroups,
-		Members: map[string][]hamodel.ID{}, TakenNames: c.ha.takenNames, Stopped: c.listStoppedResources()}
-	resources := map[string]*hamodel.Resource{}
-	for _, g := range list.listActive() {
-		s, isManaged := c.ha.services[serviceOf(g.reference())]
-		if !isManaged || !s.shouldRun() {
-			continue
-		}
-
-		resource := c.describeResource(&s)
-		resource.Lacks = m.listLacks(&c, &g)
-		resources[g.reference()] = resource
-		if name := resource.Rule.Name; name != "" && manager.Members[name] == nil {
-			manager.Members[name] = c.ha.listMembers(name)
-		}
+	manager := &hamodel.Manager{
+		Node:       c.node,
+		Open:       c.listOpenNodes(),
+		Scheduler:  o.findScheduler(),
+		HasGroups:  c.ha.hasGroups,
+		Members:    map[string][]hamodel.ID{},
+		TakenNames: c.ha.takenNames,
+		Stopped:    c.listStoppedResources(),
 	}
-	return manager, resources
+	if manager.Scheduler == hamodel.Basic {
+		manager.Countings = c.ha.listCountings()
+	} else {
+		manager.LoadCountings = c.ha.listCountings()
+	}
+
+	guests := map[string]hamodel.GuestFacts{}
+	for _, g := range list.listActive() {
+		facts := hamodel.GuestFacts{Configured: g.findConfiguredSize(manager.Scheduler, m.detailsOf(g.id).config)}
+		if s := c.ha.services[serviceOf(g.reference())]; s.shouldRun() {
+			facts.Resource = c.describeResource(&s)
+			facts.Resource.Lacks = m.listLacks(&c, &g)
+			if name := facts.Resource.Rule.Name; name != "" && manager.Members[name] == nil {
+				manager.Members[name] = c.ha.listMembers(name)
+			}
+		}
+		guests[g.reference()] = facts
+	}
+	return manager, guests
+}
+
+// findConfiguredSize returns hamodel.Guest.Configured. The scheduler "dynamic" takes the CPUs from the list of guests.
+// "static" reads a container's configuration, in which cpulimit outranks cores, and 0 stands for no limit.
+func (g *guest) findConfiguredSize(scheduler hamodel.Scheduler, config map[string]word) hamodel.Load {
+	size := hamodel.Load{CPUs: float64(g.CPUs), MiB: float64(g.Memory) / units.MiB}
+	if g.isContainer && scheduler != hamodel.Dynamic && config != nil {
+		limit, _ := strconv.ParseFloat(string(config["cpulimit"]), 64) // an absent setting is 0
+		cores, _ := strconv.ParseFloat(string(config["cores"]), 64)
+		size.CPUs = cmp.Or(limit, cores)
+	}
+
+	if !size.IsValid() {
+		return hamodel.Load{}
+	}
+	return size
 }
 
 // listStoppedResources leaves out the disabled ones, which HA does not recover.
-func (c *cluster) listStoppedResources() (stopped []hamodel.Resource) {
+func (c *cluster) listStoppedResources() (stopped []hamodel.StoppedResource) {
 	for _, id := range slices.Sorted(maps.Keys(c.ha.services)) {
-		if s := c.ha.services[id]; s.Wanted == "stopped" && c.findNodeOf(&s) == c.node {
-			stopped = append(stopped, *c.describeResource(&s))
+		s := c.ha.services[id]
+		if s.Wanted != "stopped" || c.findNodeOf(&s) != c.node {
+			continue
 		}
+
+		listed := c.resources[word(vmidOf(s.reference()))]
+		stopped = append(stopped, hamodel.StoppedResource{
+			Resource:   *c.describeResource(&s),
+			Configured: hamodel.Load{CPUs: float64(listed.CPUs), MiB: float64(listed.Memory) / units.MiB},
+		})
 	}
 	return stopped
 }
@@ -52,12 +88,9 @@ func (c *cluster) listOpenNodes() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.online)), func(node string) bool { return !c.isOpen(node) })
 }
 
-// listCountings returns nothing unless the scheduler is "basic". The version that counts is that of HA's master. A status with
-// an entry for fencing is from 5.1.3 or later.
-func (ha *highAvailability) listCountings(o options) []hamodel.Counting {
+// listCountings goes by the version of HA's master. A status with an entry for fencing is from 5.1.3 or later.
+func (ha *highAvailability) listCountings() []hamodel.Counting {
 	switch {
-	case cmp.Or(findOption(o.CRS, "ha"), "basic") != "basic":
-		return nil
 	case ha.lacksRules:
 		return []hamodel.Counting{hamodel.CountsResources}
 	case ha.reportsFencing:

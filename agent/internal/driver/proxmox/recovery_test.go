@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"headroom/internal/hamodel"
 )
 
 // As in HA, 1 and 4 may share a node: the rule that parts 2 and 3 is extended on one side at a time.
@@ -67,8 +69,26 @@ func TestGroupsCountOnVersion9UntilTheirConversion(t *testing.T) {
 		readFirst(t, m)
 
 		manager, resources := m.DescribeHA()
-		if got := fmt.Sprint(manager.HasGroups, resources["100"].StaysAway, manager.TakenNames); got != want {
+		if got := fmt.Sprint(manager.HasGroups, resources["100"].Resource.StaysAway, manager.TakenNames); got != want {
 			t.Errorf("groups, no failback and the taken names are %q, want %q", got, want)
+		}
+	}
+}
+
+func TestContainerCountsWithTheCPUsThatTheSchedulerReads(t *testing.T) {
+	container := guest{isContainer: true, CPUs: 4, Memory: 1 << 30}
+	for _, c := range []struct {
+		scheduler hamodel.Scheduler
+		config    map[string]word
+		want      float64
+	}{
+		{hamodel.Static, map[string]word{"cores": "4"}, 4},
+		{hamodel.Static, map[string]word{"cores": "4", "cpulimit": "0.5"}, 0.5},
+		{hamodel.Static, map[string]word{}, 0},
+		{hamodel.Dynamic, map[string]word{"cores": "4", "cpulimit": "0.5"}, 4},
+	} {
+		if got := container.findConfiguredSize(c.scheduler, c.config); got != (hamodel.Load{CPUs: c.want, MiB: 1024}) {
+			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
 }

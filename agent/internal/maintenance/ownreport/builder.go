@@ -50,10 +50,17 @@ func (b *Builder) addHA(report *room.Sheet) {
 		return
 	}
 
-	manager, resources := b.Evacuator.DescribeHA()
+	manager, guests := b.Evacuator.DescribeHA()
+	if manager == nil {
+		return
+	}
+
+	manager.OwnMiB = new(report.MeasureOwnMemory())
 	report.HA = manager
 	for i := range report.VMs {
-		report.VMs[i].HA = resources[report.VMs[i].Need.VM]
+		vm := &report.VMs[i]
+		vm.HA = guests[vm.Need.VM].Resource
+		vm.Configured = guests[vm.Need.VM].Configured
 	}
 }
 

@@ -2,10 +2,13 @@ package historytext
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"headroom/agent/api"
+	"headroom/agent/names"
 	"headroom/internal/measure"
+	"headroom/internal/shell"
 )
 
 // ListUnquotedCommands returns HA's commands unless the next steps have them.
@@ -22,12 +25,41 @@ func (o *Overview) addRecoverySteps(c *api.Capacity) {
 		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start, with the commands below. They migrate nothing.")
 	case len(c.HACommands) == 1:
 		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start. This migrates nothing: `"+c.HACommands[0]+"`")
-	case slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return len(l.Endangered) > 0 }) && len(c.Silent) == 0:
+	case slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return len(l.ListEndangered()) > 0 }) && len(c.Silent) == 0:
 		o.addStep(urgentFailover, "Change HA's rules, or give the nodes what they lack, so that each guest can start on all nodes that HA may choose.")
 	}
 
-	if slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return l.Overfilled != nil }) {
-		o.addStep(urgentFailover, "To spread the guests after a failure, "+api.HACrowdingRemedy+".")
+	o.addAgentStep(c)
+	o.addCrowdingSteps(c)
+}
+
+// addAgentStep is for the nodes that HA may choose, and on which headroom is not installed.
+func (o *Overview) addAgentStep(c *api.Capacity) {
+	command := []string{"headroom", "install"}
+	for _, l := range c.Hosts {
+		for _, g := range l.Endangered {
+			if login := "root@" + g.Host; g.LacksAgent && !slices.Contains(command, login) {
+				command = append(command, login)
+			}
+		}
+	}
+
+	if len(command) > 2 {
+		o.addStep(urgentFailover, "Install the agent on each node that HA may choose: `"+shell.Join(command...)+"`")
+	}
+}
+
+// addCrowdingSteps has one step for each remedy, with the failures for which it helps.
+func (o *Overview) addCrowdingSteps(c *api.Capacity) {
+	failedByRemedy := map[string][]string{}
+	for _, l := range c.Hosts {
+		if l.Overfilled != nil && l.Overfilled.Remedy != "" {
+			failedByRemedy[l.Overfilled.Remedy] = append(failedByRemedy[l.Overfilled.Remedy], l.Name)
+		}
+	}
+
+	for _, remedy := range slices.Sorted(maps.Keys(failedByRemedy)) {
+		o.addStep(urgentFailover, "To spread the guests after the failure of "+names.ListFew(failedByRemedy[remedy])+", "+remedy+".")
 	}
 }
 
@@ -39,7 +71,7 @@ func (r *Report) addRecoveryTables(c *api.Capacity, rows int) {
 			faults.addRow("", l.Name, g.Name, cmp.Or(g.Host, "no node"), g.Reason)
 		}
 		if o := l.Overfilled; o != nil {
-			faults.addRow("", l.Name, "several", o.Host, "it would lack "+measure.Size(o.ShortMiB)+" of memory")
+			faults.addRow("", l.Name, "several", o.Host, describeShortage(o))
 		}
 	}
 
@@ -52,14 +84,25 @@ func (r *Report) addRecoveryTables(c *api.Capacity, rows int) {
 	r.addTables(len(commands.Rows), commands)
 }
 
+func describeShortage(o *api.OverfilledHost) string {
+	shortage := measure.Size(o.ShortMiB) + " of memory"
+	switch {
+	case o.WhyUnknown != "":
+		return "it may lack up to " + shortage + ": " + o.WhyUnknown
+	case o.FitsAtMeasuredUse:
+		return "it would lack " + shortage + " if they boot at full size"
+	}
+	return "it would lack " + shortage
+}
+
 // DescribeRecovery sums up for a table's cell what HA may do wrong after a failure; empty: nothing.
 func DescribeRecovery(l *api.Loss) string {
 	switch {
 	case len(l.ListEndangered()) > 0:
 		return "not by HA"
-	case l.Overfilled != nil:
+	case l.Overfilled != nil && l.Overfilled.WhyUnknown == "":
 		return "HA overfills " + l.Overfilled.Host
-	case len(l.Endangered) > 0:
+	case len(l.Endangered) > 0, l.Overfilled != nil:
 		return "unknown by HA"
 	}
 	return ""
