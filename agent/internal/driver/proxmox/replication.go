@@ -45,11 +45,14 @@ func (j *replicationJob) findState() safety.ReplicaState {
 		return safety.ReplicaFailing
 	case j.LastSync == 0:
 		return safety.ReplicaPending
-	case j.NextSync > 0 && time.Since(j.NextSync.asTime()) > safety.MaxReplicaLag:
+	case j.NextSync > 0 && time.Since(j.findDueTime()) > safety.MaxReplicaLag:
 		return safety.ReplicaOverdue
 	}
 	return safety.ReplicaCurrent
 }
+
+// findDueTime is the last success after `pvesr schedule-now`, which puts the next run into 1970.
+func (j *replicationJob) findDueTime() time.Time { return max(j.NextSync, j.LastSync).asTime() }
 
 // asTime reads seconds since 1970, of which 0 means never.
 func (n number) asTime() time.Time {

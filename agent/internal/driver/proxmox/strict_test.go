@@ -3,6 +3,7 @@ package proxmox
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"headroom/agent/internal/safety"
 )
@@ -87,6 +88,15 @@ func TestReplicaWithAnUnreadableStatusIsNotCurrent(t *testing.T) {
 
 		if isCurrent := err == nil && replicas["100"][0].State == safety.ReplicaCurrent; isCurrent != want {
 			t.Errorf("%s: %+v, %v", fields, replicas, err)
+		}
+	}
+}
+
+func TestScheduleNowDoesNotMakeARecentReplicaOverdue(t *testing.T) {
+	for age, want := range map[time.Duration]safety.ReplicaState{time.Minute: safety.ReplicaCurrent, 72 * time.Hour: safety.ReplicaOverdue} {
+		job := replicationJob{LastSync: number(time.Now().Add(-age).Unix()), NextSync: 900}
+		if got := job.findState(); got != want {
+			t.Errorf("%v after its last success, it is %v", age, got)
 		}
 	}
 }
