@@ -70,11 +70,32 @@ func (s Severity) Rank() int {
 	return slices.Index([]Severity{SeverityInfo, SeverityWarning, SeverityCritical}, s)
 }
 
+// Acknowledgement selects alarms and deaths of VMs. An empty field matches all.
+type Acknowledgement struct {
+	Code    string `json:"code,omitempty"`
+	Subject string `json:"subject,omitempty"`
+}
+
+// The codes of the problems that an operator can acknowledge.
+const (
+	ProblemAlarm  = "alarm"
+	ProblemVMDied = "vm_died"
+)
+
+// Covers reports whether the acknowledgement removes a problem.
+func (a Acknowledgement) Covers(p HealthProblem) bool {
+	isIncident := p.Code == ProblemAlarm || p.Code == ProblemVMDied
+	hasCode := a.Code == "" || a.Code == p.Code
+	hasSubject := a.Subject == "" || a.Subject == p.Subject
+
+	return isIncident && hasCode && hasSubject
+}
+
 // healthSource is a Source that knows the cluster's problems.
 type healthSource interface {
 	Health() Health
 	CheckConnections(ctx context.Context) Health
-	AcknowledgeAlarms() Health
+	AcknowledgeAlarms(Acknowledgement) Health
 }
 
 var healthRoutes = []route{{
@@ -90,7 +111,14 @@ var healthRoutes = []route{{
 }, {
 	pattern: "DELETE /health/alarms", access: forOperators, audit: "acknowledge",
 	id: "acknowledgeAlarms", summary: "Remove the alarms of this host from the problems, and return them",
-	handler: answerValue(healthSource.AcknowledgeAlarms),
+	handler: answerValue(func(s healthSource) Health { return s.AcknowledgeAlarms(Acknowledgement{}) }),
+}, {
+	pattern: "POST /health/alarms/delete", access: forOperators, audit: "acknowledge",
+	id: "acknowledgeSomeAlarms", summary: "Remove some alarms or deaths of this host from the problems, and return them",
+	failures: []int{400},
+	handler: answerBody(func(s healthSource, _ *http.Request, req Acknowledgement) (Health, error) {
+		return s.AcknowledgeAlarms(req), nil
+	}),
 }}
 
 // Health returns the cluster's problems as of the agent's last check.
@@ -103,7 +131,12 @@ func (c *Client) CheckConnections(ctx context.Context) (Health, error) {
 	return get[Health](ctx, c, "/health/connections", nil)
 }
 
-// AcknowledgeAlarms removes the host's alarms from the list of problems, and returns them.
+// Acknowledge removes some of the host's alarms and deaths from the list of problems, and returns them.
+func (c *Client) Acknowledge(ctx context.Context, which Acknowledgement) (Health, error) {
+	return sendCommand[Health](ctx, c, http.MethodPost, "/health/alarms/delete", which)
+}
+
+// AcknowledgeAlarms removes all the host's alarms from the list of problems, and returns them.
 func (c *Client) AcknowledgeAlarms(ctx context.Context) (Health, error) {
 	return sendCommand[Health](ctx, c, http.MethodDelete, "/health/alarms", nil)
 }

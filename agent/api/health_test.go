@@ -8,8 +8,8 @@ import (
 func (f *fakeSource) Health() Health {
 	return Health{Problems: []HealthProblem{{Code: "alarm", Severity: SeverityCritical, Since: time.Unix(5, 0).UTC()}}}
 }
-func (f *fakeSource) CheckConnections(context.Context) Health { return f.Health() }
-func (f *fakeSource) AcknowledgeAlarms() Health               { return f.Health() }
+func (f *fakeSource) CheckConnections(context.Context) Health  { return f.Health() }
+func (f *fakeSource) AcknowledgeAlarms(Acknowledgement) Health { return f.Health() }
 
 func (f *fakeSource) AddSilence(Silence) (Health, error)    { return f.Health(), nil }
 func (f *fakeSource) RemoveSilence(Silence) (Health, error) { return f.Health(), nil }

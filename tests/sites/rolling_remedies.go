@@ -60,7 +60,7 @@ func (o *RollingOperator) followRemedy(stop *rolling.StopError) (err error) {
 				r.Unsafe = append(r.Unsafe, h.Name+" was left half drained, or without --after")
 			}
 			o.setCommands(r.restartStaying)
-		case r.deadVM != "" && says(r.deadVM) && says("--allow-stopped") && says("headroom health --acknowledge"):
+		case r.deadVM != "" && says(r.deadVM) && says("--allow-stopped") && says("clear its alarms as `headroom health` says"):
 			o.handleDeadVM()
 		case r.Fault != SecondOperator:
 			err = fmt.Errorf("no remedy applies: %w", stop)

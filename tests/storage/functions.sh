@@ -15,7 +15,7 @@ operator() { "$program" --credentials "$credentials" "$@"; }
 maintain() { operator maintain $HOSTNAME --no-reboot --ignore-storage "$@"; }
 
 # The alarms of earlier steps would block a rolling run.
-acknowledge_faults() { operator health --acknowledge >/dev/null || true; }
+acknowledge_faults() { for _ in deaths alarms; do operator health --acknowledge >/dev/null || true; done; }
 
 # start_pool NAME DIRECTORY
 start_pool() { virsh "pool-define-as $1 dir --target $2; pool-autostart $1; pool-start $1"; }

@@ -63,15 +63,19 @@ func (m *Monitor) EndAlarms(vm planner.VMID, end negotiate.AlarmEnd, observedAt 
 	}
 }
 
-// AcknowledgeAlarms removes this host's alarms and deaths, and returns them.
-func (m *Monitor) AcknowledgeAlarms() api.Health {
+// AcknowledgeAlarms removes alarms and deaths of this host, and returns them.
+func (m *Monitor) AcknowledgeAlarms(which api.Acknowledgement) api.Health {
 	if m == nil {
 		return m.Health()
 	}
 	var removed []Problem
 	m.alarms.Edit(func(all map[problemKey]alarm) {
-		removed = listProblems(all)
-		clear(all)
+		for key, a := range all {
+			if which.Covers(a.renderForAPI()) {
+				removed = append(removed, a.Problem)
+				delete(all, key)
+			}
+		}
 	})
 	m.saveState()
 	return api.Health{Problems: renderAll(removed)}

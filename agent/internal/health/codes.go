@@ -81,13 +81,13 @@ type kind struct {
 	// waitsForMaintenance keeps it from beginning during a rolling maintenance. Clients of earlier releases stop at each
 	// warning that they do not know, also if their own reboot or upgrade has caused it. The verdict is unknown meanwhile.
 	waitsForMaintenance bool
-	// remedy may contain {host} and {id}.
+	// remedy may contain {host}, {id} and {subject}.
 	remedy string
 }
 
 var kinds = map[Code]kind{
 	Alarm: {severity: api.SeverityCritical,
-		remedy: "do what the alarm says, then run `headroom health --acknowledge`"},
+		remedy: "do what the alarm says, then run `headroom health --acknowledge --subject {subject}` on {host}"},
 	VMRunsTwice: {severity: api.SeverityCritical, beginDelay: 2, endDelay: 1,
 		remedy: "power off all but one copy at once, then check its file systems; if they are different VMs, give one a new UUID"},
 	MigrationStuck: {severity: api.SeverityCritical, beginDelay: 2,
@@ -118,7 +118,7 @@ var kinds = map[Code]kind{
 		remedy: "check the storage of the VM's disks, its free space, and `journalctl -k` on {host}; once it works, resume the VM if it is paused"},
 	VMDied: {severity: api.SeverityWarning,
 		remedy: "find the cause with `journalctl -k` and in the VM's log on {host}; if memory ran out, free some before you start the VM again; " +
-			"then run `headroom health --acknowledge` there"},
+			"then run `headroom health --acknowledge --subject {subject}` there"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	GuestsUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, mayRecur: true, waitsForMaintenance: true,

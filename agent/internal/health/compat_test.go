@@ -22,7 +22,7 @@ func TestReleasedAlarm(t *testing.T) {
 		m.saveState()
 	}
 	promised.ForEachJournal(t, "alarm.json", record, func(t *testing.T, journal *historytest.Journal) {
-		alarms := openWithJournal(t, journal).AcknowledgeAlarms().Problems
+		alarms := openWithJournal(t, journal).AcknowledgeAlarms(api.Acknowledgement{}).Problems
 		if len(alarms) != 1 || alarms[0].Summary() != "hv1: "+text || alarms[0].Since.IsZero() {
 			t.Errorf("read %+v, want one alarm of hv1", alarms)
 		}

@@ -56,7 +56,7 @@ func TestAcknowledgedDeathDoesNotReturnAfterACrash(t *testing.T) {
 	runCluster(t, 1, func(c *testCluster) {
 		h := c.hosts[0]
 		h.AddDeath(Death{VM: "1", Name: "db"})
-		h.AcknowledgeAlarms()
+		h.AcknowledgeAlarms(api.Acknowledgement{})
 
 		h.restart()
 		if got := h.Health().Problems; len(got) > 0 {
@@ -115,4 +115,24 @@ func TestDeathWithManyArrivalsIsNotCutOff(t *testing.T) {
 			t.Fatalf("%d bytes: %s", len(got), got)
 		}
 	}
+}
+
+func TestRemedyAcknowledgesOnlyItsOwnProblem(t *testing.T) {
+	runCluster(t, 1, func(c *testCluster) {
+		h := c.hosts[0]
+		h.AddAlarm(negotiate.Alarm{Text: "db runs nowhere"})
+		h.AddDeath(Death{VM: "1", Name: "db"})
+		h.AddDeath(Death{VM: "2", Name: "web"})
+
+		problems := h.Health().Problems
+		for i, p := range problems {
+			_, rest, _ := strings.Cut(p.Remedy, "`headroom health --acknowledge --subject ")
+			subject, _, _ := strings.Cut(rest, "`")
+
+			removed := h.AcknowledgeAlarms(api.Acknowledgement{Subject: subject}).Problems
+			if len(problems) != 3 || len(removed) != 1 || removed[0].Text != p.Text || len(h.Health().Problems) != 2-i {
+				c.t.Errorf("%q has removed %+v", p.Remedy, removed)
+			}
+		}
+	})
 }

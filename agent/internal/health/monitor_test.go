@@ -170,7 +170,7 @@ func TestEachProblemHasOneBeginningAndOneEnd(t *testing.T) {
 				c.isBlocked = func(_, _ *testHost) bool { return false }
 				h.problems, h.clockOffset, h.facts = nil, 0, c.hosts[1].facts
 				h.restart()
-				h.AcknowledgeAlarms()
+				h.AcknowledgeAlarms(api.Acknowledgement{})
 				c.expectEvents("ended " + problem)
 			})
 		}

@@ -74,6 +74,7 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	kind := p.Code.findKind()
 	host := cmp.Or(plainWord.FindString(p.Host), "the host")
 	id := cmp.Or(plainWord.FindString(string(p.HostID)), "ID")
+	subject := cmp.Or(plainWord.FindString(p.Subject), "SUBJECT")
 	if p.Code == Contention { // that for CPU is stored and sent without a subject, as in earlier releases
 		p.Subject = cmp.Or(p.Subject, string(api.ResourceCPU))
 	}
@@ -88,7 +89,8 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	}
 	return api.HealthProblem{Code: string(p.Code), Severity: kind.severity, Host: p.Host, HostID: string(p.HostID), Subject: p.Subject,
 		Since: p.Since, ClearSince: p.ClearSince, Text: p.Text,
-		Remedy: strings.NewReplacer("{host}", host, "{id}", shell.Quote(id)).Replace(kind.remedy), DisablesHost: kind.disablesHost}
+		Remedy:       strings.NewReplacer("{host}", host, "{id}", shell.Quote(id), "{subject}", subject).Replace(kind.remedy),
+		DisablesHost: kind.disablesHost}
 }
 
 // Render returns a problem from another host with printable texts, and with this host's severity and remedy.

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/shell"
+)
+
+func (c *healthCmd) acknowledge(cmd *cobra.Command) error {
+	if slices.ContainsFunc([]string{"silence", "unsilence", "host", "reason", "for"}, cmd.Flags().Changed) {
+		return fmt.Errorf("%w: give either a silence or --acknowledge, which takes only --subject", cli.ErrUsage)
+	}
+	if cmd.Flags().Changed("subject") && c.silence.subject == "" {
+		return fmt.Errorf("%w: --subject is empty: copy it from the remedy that `headroom health` prints", cli.ErrUsage)
+	}
+
+	health, err := c.useClient().Health(cmd.Context())
+	if err != nil {
+		return err
+	}
+	which := chooseAcknowledgement(c.silence.subject, health.Problems)
+
+	request := func(client *api.Client, ctx context.Context) (api.Health, error) {
+		return acknowledgeOnHost(ctx, client, which)
+	}
+	err = showHosts(cmd.Context(), c.env, request, writeAcknowledged)
+
+	for _, p := range health.Problems {
+		if which.Code == api.ProblemVMDied && p.Code == api.ProblemAlarm {
+			cli.WriteRow(c.errOut, "This alarm remains: "+display.DescribeProblem(p))
+			cli.WriteRow(c.errOut, "  To remove it, run `headroom health --acknowledge --subject "+shell.Quote(p.Subject)+"` on its host.")
+		}
+	}
+	return err
+}
+
+// chooseAcknowledgement keeps a command without a subject from removing critical alarms along with a warning.
+// Release 0.9.0 advises that command for both.
+func chooseAcknowledgement(subject string, problems []api.HealthProblem) api.Acknowledgement {
+	deaths := api.Acknowledgement{Code: api.ProblemVMDied}
+	if subject == "" && slices.ContainsFunc(problems, deaths.Covers) {
+		return deaths
+	}
+	return api.Acknowledgement{Subject: subject}
+}
+
+// acknowledgeOnHost lets an agent of release 0.9.0, which removes all or nothing, do that only if all are meant.
+func acknowledgeOnHost(ctx context.Context, client *api.Client, which api.Acknowledgement) (api.Health, error) {
+	removed, err := client.Acknowledge(ctx, which)
+	if !errors.Is(err, api.ErrNotFound) {
+		return removed, err
+	}
+
+	status, errStatus := client.Status(ctx)
+	health, errHealth := client.Health(ctx)
+	if err := errors.Join(errStatus, errHealth); err != nil {
+		return api.Health{}, err
+	}
+
+	var all api.Acknowledgement
+	own := slices.DeleteFunc(health.Problems, func(p api.HealthProblem) bool { return p.HostID != status.HostID || !all.Covers(p) })
+	others := slices.DeleteFunc(slices.Clone(own), which.Covers)
+
+	switch len(others) {
+	case len(own):
+		return api.Health{Problems: []api.HealthProblem{}}, nil
+	case 0:
+		return client.AcknowledgeAlarms(ctx)
+	}
+	return api.Health{}, fmt.Errorf("%w: the agent of %s is too old to keep its other alarms, such as %q: upgrade it, or silence the problem",
+		api.ErrConflict, status.HostName, others[0].Text)
+}
+
+func writeAcknowledged(w *tabwriter.Writer, removed api.Health) {
+	cli.WriteRow(w, "Acknowledged "+display.Count(len(removed.Problems), "alarm")+".")
+	for _, p := range removed.Problems {
+		cli.WriteRow(w, "  "+p.Code+": "+display.DescribeProblem(p))
+	}
+}
