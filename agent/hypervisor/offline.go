@@ -169,7 +169,7 @@ func (d *Libvirt) removeTrial(dom *libvirt.Domain) {
 // inspectShutOff completes what a VM that is shut off needs of a destination. It boots there with that host's
 // processor and firmware.
 func (d *Libvirt) inspectShutOff(ctx context.Context, dom *Domain) {
-	startLive := "start it (`virsh start " + shell.Quote(dom.Name) + "`) and migrate it live"
+	startLive := "start it (`virsh start " + shell.QuoteGuest(dom.Name, dom.ID) + "`) and migrate it live"
 	if !d.sendsFiles() {
 		dom.Block("offline migration needs QEMU and an empty libvirt.migrate_uri: " + startLive)
 		return

@@ -115,7 +115,7 @@ func formatBlockCopy(dom *Domain, l *layer, dir string) string {
 	for n := 2; fileExists(image); n++ {
 		image = filepath.Join(dir, fmt.Sprintf("%s-%s-%d.qcow2", dom.Name, l.Target, n))
 	}
-	return fmt.Sprintf("virsh blockcopy %s %s %s --format qcow2 --pivot --transient-job", shell.Quote(dom.Name), l.Target, shell.Quote(image))
+	return fmt.Sprintf("virsh blockcopy %s %s %s --format qcow2 --pivot --transient-job", shell.QuoteGuest(dom.Name, dom.ID), l.Target, shell.Quote(image))
 }
 
 func fileExists(path string) bool {

@@ -42,6 +42,6 @@ func checkPersistent(d *Domain) {
 	if d.State.Live() && !d.Persistent {
 		d.Block("it is transient, as VMs of Pacemaker and other managers are, which would start it again here: " +
 			"if no other program manages it, make it persistent with " +
-			"`virsh dumpxml --inactive --security-info " + shell.Quote(d.Name) + " | virsh define /dev/stdin`")
+			"`virsh dumpxml --inactive --security-info " + shell.QuoteGuest(d.Name, d.ID) + " | virsh define /dev/stdin`")
 	}
 }

@@ -19,7 +19,7 @@ func (d *Libvirt) checkState(ctx context.Context, dom *Domain) {
 		has.Libvirt = safety.ParseVersion(info.Version)
 		has.Machine = safety.ParseMachineVersion(dom.MachineType)
 	}
-	if err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); err != nil {
+	if err := d.dialect.states.Check(state, has, shell.QuoteGuest(dom.Name, dom.ID)); err != nil {
 		dom.BlockMigration(err.Error())
 	}
 

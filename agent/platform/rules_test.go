@@ -59,7 +59,7 @@ func TestUnknownRulesAreRefusedByName(t *testing.T) {
 		inVM(`<policy pinn="here"/>`):                                "did you mean pin?",
 		inVM(`<policy host="hv1"/>`):                                 "an element, not an attribute",
 		inVM(`<policy pin="hv1,hv2"/>`):                              "several hosts",
-		inVM(`<policy priority="high"/><policy priority="low"/>`):         "keep one",
+		inVM(`<policy priority="high"/><policy priority="low"/>`):    "keep one",
 		`<vm xmlns="urn:headroom:1" pin="here"/>`:                    "<vm> has no attribute pin",
 		`<policy xmlns="urn:headroom:1" pin="here"/>`:                "outermost",
 	} {

@@ -44,7 +44,11 @@ func writeTables(w io.Writer, tables ...historytext.Table) {
 		if t.Title != "" {
 			cli.WriteRow(w, t.Title+":")
 		}
-		cli.WriteRow(w, strings.ToUpper(strings.Join(t.Head, "\t")))
+		head := make([]string, len(t.Head))
+		for i, name := range t.Head {
+			head[i] = strings.ToUpper(name)
+		}
+		cli.WriteRow(w, head...)
 		for _, row := range t.Rows {
 			var cells []string
 			for _, cell := range row.Cells {

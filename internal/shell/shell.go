@@ -19,6 +19,14 @@ func Quote(word string) string {
 	return Enclose(word)
 }
 
+// QuoteGuest is Quote for a command that takes a guest's name or UUID. No quotes keep a name such as "-x" from being read as an option.
+func QuoteGuest[ID ~string](name string, uuid ID) string {
+	if strings.HasPrefix(name, "-") && uuid != "" {
+		return Quote(string(uuid))
+	}
+	return Quote(name)
+}
+
 // Enclose is Quote for a script, whose values are in quotes even if they need none.
 func Enclose(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 

@@ -19,3 +19,11 @@ func TestPlainWordsHaveNoQuotes(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestGuestIsNeverAnOption(t *testing.T) {
+	for name, want := range map[string]string{"web-1": "web-1", "a -b": "'a -b'", "--all": "0a1b"} {
+		if got := QuoteGuest(name, "0a1b"); got != want {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+}

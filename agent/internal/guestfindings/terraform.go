@@ -35,7 +35,7 @@ func HoldForTerraform(dom *platform.Domain, acceptances *accepted.Findings) bloc
 		return hold.WithRemedy("make its resource ignore the node, and " + dom.Terraform.HowToConsent)
 	}
 
-	command := fmt.Sprintf("headroom accept %s %s", shell.Quote(found.Guest), found.ID)
+	command := fmt.Sprintf("headroom accept %s %s", shell.QuoteGuest(found.Guest, found.GuestID), found.ID)
 	return hold.WithRemedy(fmt.Sprintf("prepare it as %s says, then %s, or run `%s`", terraform.Guide, dom.Terraform.HowToConsent, command))
 }
 

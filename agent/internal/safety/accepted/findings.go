@@ -87,7 +87,7 @@ func (f *Findings) checkFinding(need *planner.Need, claim platform.Claim) error 
 	if f.hasLapsed(need, found) {
 		description += ", and that has changed since it was accepted"
 	}
-	return fmt.Errorf("%s: if that is safe, run `headroom accept %s %s` on %s", description, shell.Quote(found.Guest), found.ID, f.host)
+	return fmt.Errorf("%s: if that is safe, run `headroom accept %s %s` on %s", description, shell.QuoteGuest(found.Guest, found.GuestID), found.ID, f.host)
 }
 
 // hasLapsed reports whether a finding reads like an accepted one that the guest no longer has.

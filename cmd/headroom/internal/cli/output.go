@@ -35,5 +35,9 @@ func WriteJSON(w io.Writer, v any) error {
 
 // WriteRow writes one line of a table. The tabwriter aligns the cells.
 func WriteRow(w io.Writer, cells ...string) {
-	fmt.Fprintln(w, display.Printable(strings.Join(cells, "\t")))
+	escaped := make([]string, len(cells))
+	for i, cell := range cells {
+		escaped[i] = strings.ReplaceAll(cell, "\t", `\t`) // a tab in a name would begin a column
+	}
+	fmt.Fprintln(w, display.Printable(strings.Join(escaped, "\t")))
 }

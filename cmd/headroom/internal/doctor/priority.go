@@ -42,7 +42,7 @@ func suggestPriorities(guests []api.VM) (out []Finding) {
 		}
 
 		finding := newOK(priorityCheck, fmt.Sprintf("%s has a CPU weight of %.0f instead of %.0f, but no priority", guest.Name, guest.CPUWeight, usual))
-		finding.Fix = fmt.Sprintf("to plan with that, run `headroom rules add %s priority %s`", shell.Quote(guest.Name), priority)
+		finding.Fix = fmt.Sprintf("to plan with that, run `headroom rules add %s priority %s`", shell.QuoteGuest(guest.Name, guest.ID), priority)
 		out = append(out, finding)
 	}
 
