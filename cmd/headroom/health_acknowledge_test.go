@@ -31,7 +31,8 @@ func (a *incidentAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch {
 	case isSelective && !a.isCurrent:
-		http.NotFound(w, r)
+		w.WriteHeader(http.StatusNotFound)
+		_ = json.NewEncoder(w).Encode(api.Problem{Detail: "no such route"})
 	case strings.HasSuffix(r.URL.Path, "/status"):
 		_ = json.NewEncoder(w).Encode(api.Status{HostID: "id1", HostName: "hv1"})
 	case r.Method == http.MethodGet:

@@ -167,7 +167,8 @@ func checkVLANs(claim platform.Claim, host VLANFilter) error {
 	case err != nil:
 		return fmt.Errorf("it is not known which VLANs the bridge %.200s has here: %w", claim.Value, err)
 	case len(dropped) > 0:
-		return fmt.Errorf("no uplink of the bridge %.200s has VLAN %.200s here, unlike at the VM's host: see `bridge vlan show`, and add it", claim.Value, dropped)
+		return fmt.Errorf("no uplink of the bridge %.200s has VLAN %.200s here, unlike at the VM's host: see `bridge vlan show`, and add it",
+			claim.Value, dropped)
 	}
 	return nil
 }
