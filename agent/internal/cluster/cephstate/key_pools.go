@@ -2,6 +2,7 @@ package cephstate
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,8 +56,18 @@ type groupEntry struct {
 }
 
 type poolContent struct {
-	Objects *int64 `json:"num_objects"` // nil: not known
-	Bytes   int64  `json:"num_bytes"`
+	Objects int64 `json:"num_objects"`
+	Bytes   int64 `json:"num_bytes"`
+	// isCounted is false if the reply lacks Objects.
+	isCounted bool
+}
+
+func (c *poolContent) UnmarshalJSON(text []byte) error {
+	type plainContent poolContent
+	c.Objects = -1
+	err := json.Unmarshal(text, (*plainContent)(c))
+	c.isCounted = c.Objects >= 0
+	return err
 }
 
 // An RBD pool without images keeps up to three objects. Only rbd_info has data, and any image would add to that.
@@ -67,12 +78,12 @@ const (
 
 // isEmptyWith is false for a pool of CephFS, since a mounted file system may write its first file at any time.
 func (p *poolEntry) isEmptyWith(content poolContent) bool {
-	if content.Objects == nil {
+	if !content.isCounted {
 		return false
 	}
 
-	hasNoImage := p.Applications.RBD != nil && *content.Objects <= emptyRBDObjects && content.Bytes == emptyRBDBytes
-	return p.Applications.CephFS == nil && (*content.Objects == 0 || hasNoImage)
+	hasNoImage := p.Applications.RBD != nil && content.Objects <= emptyRBDObjects && content.Bytes == emptyRBDBytes
+	return p.Applications.CephFS == nil && (content.Objects == 0 || hasNoImage)
 }
 
 // poolQueries avoid the full dump, which has kilobytes for each group. A later entry of a group replaces the earlier one.

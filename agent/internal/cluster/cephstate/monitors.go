@@ -1,7 +1,6 @@
 package cephstate
 
 import (
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -15,43 +14,36 @@ type MonitorMap struct {
 }
 
 type monitorEntry struct {
-	Name     string   `json:"name"`
-	Location location `json:"crush_location"`
+	Name string `json:"name"`
+	// Location is "{room=east,rack=r1}" in Ceph 16, and [{"key": "room", "val": "east"}] in Ceph 20.
+	// Another form must not make the whole status unreadable, since only stretch mode needs it.
+	Location any `json:"crush_location"`
 }
 
-// location has the names of CRUSH buckets by their type.
-type location map[string]string
+// parseLocation returns the monitor's CRUSH buckets by their type. Without them, checkUnknownSites takes over.
+func (e monitorEntry) parseLocation() map[string]string {
+	buckets := map[string]string{}
+	add := func(kind, name string) {
+		if kind != "" && name != "" {
+			buckets[kind] = name
+		}
+	}
 
-// UnmarshalJSON reads "{room=east,rack=r1}", as Ceph 16 writes it, and [{"key": "room", "val": "east"}], as Ceph 20 does.
-// Another form leaves the location empty. Only stretch mode needs it, and checkUnknownSites then takes over.
-func (l *location) UnmarshalJSON(data []byte) error {
-	*l = location{}
-
-	var text string
-	if json.Unmarshal(data, &text) == nil {
-		for pair := range strings.SplitSeq(strings.Trim(text, "{}"), ",") {
+	switch location := e.Location.(type) {
+	case string:
+		for pair := range strings.SplitSeq(strings.Trim(location, "{}"), ",") {
 			kind, name, _ := strings.Cut(pair, "=")
-			l.add(kind, name)
+			add(kind, name)
 		}
-		return nil
-	}
-
-	var pairs []struct {
-		Kind string `json:"key"`
-		Name string `json:"val"`
-	}
-	if json.Unmarshal(data, &pairs) == nil {
-		for _, pair := range pairs {
-			l.add(pair.Kind, pair.Name)
+	case []any:
+		for _, entry := range location {
+			pair, _ := entry.(map[string]any)
+			kind, _ := pair["key"].(string)
+			name, _ := pair["val"].(string)
+			add(kind, name)
 		}
 	}
-	return nil
-}
-
-func (l location) add(kind, name string) {
-	if kind != "" && name != "" {
-		l[kind] = name
-	}
+	return buckets
 }
 
 // listSites returns the monitors of the two sites that have data; nil: the map is not stretched, or not understood.
@@ -62,11 +54,11 @@ func (m *MonitorMap) listSites() map[string][]string {
 		return nil
 	}
 
-	third := m.Members[i].Location
+	third := m.Members[i].parseLocation()
 	for _, kind := range slices.Sorted(maps.Keys(third)) {
 		sites := map[string][]string{}
 		for _, member := range m.Members {
-			if site := member.Location[kind]; site != third[kind] {
+			if site := member.parseLocation()[kind]; site != third[kind] {
 				sites[site] = append(sites[site], member.Name)
 			}
 		}

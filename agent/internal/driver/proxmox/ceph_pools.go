@@ -9,11 +9,11 @@ import (
 )
 
 type cephPool struct {
-	Name         word       `json:"pool_name"`
-	Size         number     `json:"size"`
-	MinSize      number     `json:"min_size"`
-	Rule         word       `json:"crush_rule_name"`
-	Used         *strictInt `json:"bytes_used"` // nil: not known
+	Name         word          `json:"pool_name"`
+	Size         number        `json:"size"`
+	MinSize      number        `json:"min_size"`
+	Rule         word          `json:"crush_rule_name"`
+	Used         *strictNumber `json:"bytes_used"` // nil: not known
 	Applications struct {
 		RBD    *struct{} `json:"rbd"`
 		CephFS *struct{} `json:"cephfs"`
@@ -28,7 +28,7 @@ func (p *cephPool) isEmpty() bool {
 	if p.Used == nil || p.Applications.CephFS != nil {
 		return false
 	}
-	return *p.Used == 0 || p.Applications.RBD != nil && *p.Used <= emptyRBDBytes*strictInt(p.Size)
+	return *p.Used == 0 || p.Applications.RBD != nil && *p.Used <= emptyRBDBytes*strictNumber(p.Size)
 }
 
 // ListPools places the copies by the CRUSH rules, because the API lists no placement groups.

@@ -47,16 +47,16 @@ type highAvailability struct {
 
 // service is an entry of HA's status: a guest, or else a node's resource manager.
 type service struct {
-	Type     string     `json:"type"`
-	ID       string     `json:"sid"`
-	Node     word       `json:"node"`
-	Status   string     `json:"status"`
-	State    string     `json:"state"`     // for people
-	CRMState string     `json:"crm_state"` // empty: HA has not taken it up yet
-	Wanted   string     `json:"request_state"`
-	Armed    string     `json:"armed-state"`
-	Group    word       `json:"group"`
-	Failback *strictInt `json:"failback"`
+	Type     string        `json:"type"`
+	ID       string        `json:"sid"`
+	Node     word          `json:"node"`
+	Status   string        `json:"status"`
+	State    string        `json:"state"`     // for people
+	CRMState string        `json:"crm_state"` // empty: HA has not taken it up yet
+	Wanted   string        `json:"request_state"`
+	Armed    string        `json:"armed-state"`
+	Group    word          `json:"group"`
+	Failback *strictNumber `json:"failback"`
 
 	AutoRebalance *number `json:"auto-rebalance"`
 }
@@ -80,7 +80,7 @@ type haRule struct {
 	Type      string                     `json:"type"`
 	Resources string                     `json:"resources"`
 	Nodes     word                       `json:"nodes"` // such as "pve1:2,pve2"; a higher number is preferred
-	Strict    strictInt                  `json:"strict"`
+	Strict    strictNumber               `json:"strict"`
 	Affinity  string                     `json:"affinity"`
 	Disable   number                     `json:"disable"`
 	Errors    map[string]json.RawMessage `json:"errors"` // HA ignores a rule that has some
@@ -102,10 +102,10 @@ func (r *haRule) describe() string {
 
 // haGroup is what version 8 has in place of a node affinity rule.
 type haGroup struct {
-	Name       word      `json:"group"`
-	Nodes      word      `json:"nodes"`
-	Restricted strictInt `json:"restricted"`
-	NoFailback number    `json:"nofailback"`
+	Name       word         `json:"group"`
+	Nodes      word         `json:"nodes"`
+	Restricted strictNumber `json:"restricted"`
+	NoFailback number       `json:"nofailback"`
 }
 
 // convertGroups turns groups into node affinity rules, as the upgrade to version 9 does.
@@ -134,7 +134,7 @@ func (ha *highAvailability) noteGroups(groups []haGroup) {
 		ha.noteName(g.Name)
 		for id, s := range ha.services {
 			if s.Group == g.Name && g.NoFailback != 0 {
-				s.Failback = new(strictInt)
+				s.Failback = new(strictNumber)
 				ha.services[id] = s
 			}
 		}

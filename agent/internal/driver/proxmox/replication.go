@@ -11,16 +11,16 @@ import (
 
 // replicationJob is the status of a job, which only the node of its guest has.
 type replicationJob struct {
-	ID         word      `json:"id"`
-	Guest      word      `json:"guest"`
-	Target     word      `json:"target"`
-	IsDisabled strictInt `json:"disable"`
-	Remove     word      `json:"remove_job"`
-	LastSync   number    `json:"last_sync"`
-	NextSync   number    `json:"next_sync"`
-	Failures   strictInt `json:"fail_count"`
-	Error      word      `json:"error"`
-	PID        number    `json:"pid"` // while it runs
+	ID         word         `json:"id"`
+	Guest      word         `json:"guest"`
+	Target     word         `json:"target"`
+	IsDisabled strictNumber `json:"disable"`
+	Remove     word         `json:"remove_job"`
+	LastSync   number       `json:"last_sync"`
+	NextSync   number       `json:"next_sync"`
+	Failures   strictNumber `json:"fail_count"`
+	Error      word         `json:"error"`
+	PID        number       `json:"pid"` // while it runs
 }
 
 const (

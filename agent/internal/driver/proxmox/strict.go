@@ -22,10 +22,10 @@ func getList[Entry any](ctx context.Context, m *Manager, path string) ([]Entry, 
 	return entries, err
 }
 
-// strictInt is an integer or a switch. Unlike a number, it fails on a value that Perl would not write for one.
-type strictInt int64
+// strictNumber is a count or a switch. Unlike a number, it fails on a value that Perl would not write for one.
+type strictNumber float64
 
-func (n *strictInt) UnmarshalJSON(text []byte) error {
+func (n *strictNumber) UnmarshalJSON(text []byte) error {
 	switch digits := strings.Trim(string(text), `"`); digits {
 	case "true":
 		*n = 1
@@ -36,7 +36,7 @@ func (n *strictInt) UnmarshalJSON(text []byte) error {
 		if err != nil {
 			return fmt.Errorf("%.40s is not an integer", text)
 		}
-		*n = strictInt(value)
+		*n = strictNumber(value)
 	}
 	return nil
 }

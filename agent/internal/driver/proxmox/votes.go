@@ -30,8 +30,8 @@ type voters struct {
 }
 
 type votingNode struct {
-	Name  word       `json:"node"`
-	Votes *strictInt `json:"quorum_votes"` // nil: one
+	Name  word          `json:"node"`
+	Votes *strictNumber `json:"quorum_votes"` // nil: one
 }
 
 // quorumDevice is the status of the QDevice. The API returns an empty one unless corosync-qdevice runs on this node.
