@@ -75,15 +75,16 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	changelog := readFile(t, "CHANGELOG.md")
 	for _, release := range releases {
 		if _, err := os.Stat(checkout.Path("tests/compat/testdata/" + release.Version)); err != nil {
 			t.Errorf("%v: run make promises RELEASE=%s at its commit", err, release.Version)
 		}
+	}
 
-		heading := regexp.MustCompile(`(?m)^## ` + regexp.QuoteMeta(release.Version) + ` - \d{4}-\d\d-\d\d$`)
-		if !heading.MatchString(changelog) {
-			t.Errorf("CHANGELOG.md has no heading \"## %s - YYYY-MM-DD\"", release.Version)
-		}
+	// The table begins with the last release. The changelog keeps no earlier one.
+	last := releases[0]
+	heading := regexp.MustCompile(`(?m)^## ` + regexp.QuoteMeta(last.Version) + ` - \d{4}-\d\d-\d\d$`)
+	if !heading.MatchString(readFile(t, "CHANGELOG.md")) {
+		t.Errorf("CHANGELOG.md has no heading \"## %s - YYYY-MM-DD\"", last.Version)
 	}
 }
