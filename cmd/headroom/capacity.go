@@ -74,13 +74,13 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 				verdict.CompleteCapacity(&all)
 				err = c.printResult(all, func(w *tabwriter.Writer) { writeCapacity(w, &all, float64(c.idleWatts), c.verbose) })
 			}
-			if err == nil && c.check && !all.Fits {
+			if err == nil && c.check && !passesCheck(&all, all.Verdict) {
 				return errChecksFailed
 			}
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless every VM, also a pinned one, can fail over if any single host fails")
+	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the verdict is N+1 OK: every VM, also a pinned one, can fail over")
 	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
 	c.addScenarioFlags(cmd.Flags())
 	cmd.Args = c.hostMemory.allowUnit(cli.ExactArgs(0))
@@ -88,7 +88,8 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 	return cmd
 }
 
-// checkWithoutAgents fails --check for an uncertain verdict too.
+func passesCheck(c *api.Capacity, failover api.Verdict) bool { return c.Fits && failover.IsOK() }
+
 func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 	r, err := c.source.assessCluster(cmd, agentless.Request{Scenario: c.scenario})
 	if err != nil {
@@ -98,7 +99,6 @@ func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 		api.Capacity
 		Agentless agentless.Findings `json:"agentless"`
 	}{r.Capacity, r.Findings}
-	doubts := historytext.ListDoubts(r)
 	err = c.printResult(answer, func(w *tabwriter.Writer) {
 		writeOverview(w, &r.Capacity, historytext.NewAgentlessOverview(r))
 		writeCapacityDetails(w, &r.Capacity, float64(c.idleWatts), c.verbose)
@@ -106,7 +106,7 @@ func (c *capacityCmd) checkWithoutAgents(cmd *cobra.Command) error {
 			writeSection(w, "Assumptions and limits", historytext.ListAgentlessLimits(&r.Findings))
 		}
 	})
-	if err == nil && c.check && (!r.Capacity.Fits || len(doubts) > 0) {
+	if err == nil && c.check && !passesCheck(&r.Capacity, verdict.JudgeAgentlessFailover(r)) {
 		return errChecksFailed
 	}
 	return err

@@ -308,7 +308,7 @@ func TestWaitUsesOneConnection(t *testing.T) {
 			if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/drain") && looks.Add(1) == 3 {
 				vms = 0
 			}
-			fmt.Fprintf(w, `{"draining": true, "known": true, "vms": %d}`, vms)
+			fmt.Fprintf(w, `{"draining": true, "known": true, "vms": %d, "shutdown": {"obstacles": []}}`, vms)
 		}),
 		ConnState: func(_ net.Conn, s http.ConnState) {
 			if s == http.StateNew {

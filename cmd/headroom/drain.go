@@ -70,9 +70,9 @@ does not move are listed with what to do about them.
 
 The output says whether the host may be rebooted, as ` + "`headroom status`" + ` does later.
 With --wait it also waits for tasks on guests and their disks, such as a backup or a restore.
-The exit code is 5 if a reboot of the empty host would do harm: HA needs its vote, Ceph needs
-its daemons or does not answer, or clients are connected to storage that it serves. If only
-you can know whether that matters, the refusal has an ID for --accept. --dry-run only warns.
+The exit code is then 5 unless the host may be rebooted: HA may need its vote, Ceph its
+daemons, or it serves storage that headroom cannot check. If only you can know whether that
+matters, the refusal has an ID for --accept. --dry-run only warns.
 
 Some guests can only be moved by the maintenance mode of an HA manager, because of its own
 rules. With --leave-to-ha, --wait and --dry-run succeed if only those are left, and the hosts

@@ -12,11 +12,12 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 )
 
-func TestDrainWaitFailsOnlyForKnownHarm(t *testing.T) {
+func TestDrainWaitFailsUnlessTheHostMayBeRebooted(t *testing.T) {
 	verdict := func(cause, risk string) string {
 		return fmt.Sprintf(`"shutdown":{"obstacles":[{"cause":%q,"risk":%q,"text":"it is needed"}]}`, cause, risk)
 	}
 	const export = `"shutdown":{"obstacles":[{"id":"export:/a b","cause":"storage","risk":"unknown","blocking":true,"accept_if":"unused"}]}`
+	const server = `"shutdown":{"obstacles":[{"id":"server:drbd","cause":"storage","risk":"unknown","accept_if":"it has a peer"}]}`
 	const pool = `"shutdown":{"obstacles":[{"id":"ceph-pool:a","cause":"storage","risk":"harmful","accept_if":"unused"}]}`
 	const task = `"shutdown":{"obstacles":[{"id":"task:7","cause":"guests","risk":"harmful","text":"a backup is running"}]}`
 	const clear = `"shutdown":{"obstacles":[]}`
@@ -30,11 +31,15 @@ func TestDrainWaitFailsOnlyForKnownHarm(t *testing.T) {
 		{verdict("storage", "harmful"), "--ignore-storage", "drained and empty", 0},
 		{verdict("guests", "harmful"), "--ignore-storage --ignore-quorum", "it is needed", 5},
 		{verdict("storage", "degraded"), "", "may not be safe, because it is needed", 0},
-		{verdict("storage", "unknown"), "", "do not reboot this host unless you have checked this yourself: it is needed", 0},
+		{verdict("storage", "unknown"), "", "do not reboot this host unless you have checked this yourself: it is needed", 5},
+		{verdict("storage", "unknown"), "--ignore-storage", "may be rebooted", 0},
+		{verdict("storage", "unknown"), "--leave-to-ha", "unless you have checked this yourself", 0},
+		{server, "", "--accept server:drbd if it has a peer", 5},
+		{server, "--accept server:drbd", "this host may be rebooted", 0},
 		{verdict("storage", "harmful"), "", "do not reboot this host: it is needed", 5},
 		{clear, "", "this host may be rebooted", 0},
 		{`"quorum":{"checked":true,"risk":"it is needed"}`, "", "--ignore-quorum", 5},
-		{`"quorum":{"checked":true}`, "", "too old", 0},
+		{`"quorum":{"checked":true}`, "", "too old", 5},
 		{export, "", "--accept 'export:/a b' if unused", 5},
 		{pool, "--accept ceph-pool:a", "this host may be rebooted", 0},
 		{pool, "--accept ceph-pool:b", "--accept ceph-pool:a", 5},

@@ -58,14 +58,14 @@ func describeNoPressure(f *agentless.Findings) string {
 func NewAgentlessOverview(r *agentless.Result) Overview { return newAgentlessOverview(r, false) }
 
 func newAgentlessOverview(r *agentless.Result, withReport bool) Overview {
-	o := describeState(&r.Capacity, ListDoubts(r))
+	o := describeState(&r.Capacity, listDoubts(r))
 	o.setRisks(verdict.JudgeAgentlessRisks(r, withReport), riskWriter{report: &r.Report, isAgentless: true})
 	o.addStep(urgentNever, adviseInstallation(&r.Findings))
 	return o
 }
 
-// ListDoubts returns the sentences that qualify the N+1 verdict of an assessment.
-func ListDoubts(r *agentless.Result) (sentences []string) {
+// listDoubts returns the sentences that qualify the N+1 verdict of an assessment.
+func listDoubts(r *agentless.Result) (sentences []string) {
 	for _, c := range verdict.JudgeAgentlessFailover(r).Causes {
 		if c.Code == api.CauseAssumption {
 			sentences = append(sentences, c.Text)
