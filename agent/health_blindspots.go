@@ -33,7 +33,15 @@ const (
 // findBlindSpots returns whatever keeps this host from measuring, planning or acting as configured.
 func (c *hostChecker) findBlindSpots(now *view.View) findings {
 	return slices.Concat(c.findMissingData(now), c.findSuspendedPlanning(now), c.findUnmeasuredGuests(now), findSamplerLimit(now),
-		c.findUnmeasuredPools(now), c.findLoweredMode(), c.findLostPrivileges(), c.findBlockedMigrations(), c.findUncheckedFailover())
+		c.findUnmeasuredPools(now), c.findLoweredMode(), c.findLostPrivileges(), c.findBlockedMigrations(), c.findUncheckedFailover(),
+		c.findClosedSerfPort())
+}
+
+func (c *hostChecker) findClosedSerfPort() (found findings) {
+	if o := &c.a.opts; o.Config.Serf.Listen != "" && o.SerfKey == "" {
+		found.add(health.SerfKeyMissing, "serf.listen is set without a key, so that port stays closed")
+	}
+	return found
 }
 
 // findMissingData leaves out what findDamage reports.

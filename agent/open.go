@@ -190,6 +190,10 @@ func openListeners(_ context.Context, o *closerStack, opts *Options) error {
 		return err
 	}
 	o.add(ignoreClosed(opts.ReadOnlyListener))
+	if err := api.OpenToGroup(api.ReadOnlyPath(cfg.Agent.Socket), api.ReadersGroup); err != nil && cfg.Agent.SocketGroup != "" {
+		opts.Logger.Warn("nobody has read-only access, and headroom-ui.service cannot reach this agent", "err", err)
+	}
+
 	listen := func(setting, address string) (net.Listener, error) {
 		if address == "" {
 			return nil, nil
@@ -211,6 +215,10 @@ func openListeners(_ context.Context, o *closerStack, opts *Options) error {
 		}
 		opts.SerfKey = strings.TrimSpace(string(key))
 	}
+	if opts.SerfKey == "" { // health reports it
+		return nil
+	}
+
 	opts.SerfListener, err = listen("serf.listen", cfg.Serf.Listen)
 	return err
 }

@@ -72,6 +72,7 @@ contents:
   - src: dist/package/packaging/headroom.toml
     dst: /etc/headroom/headroom.toml
     type: config|noreplace
+    file_info: {mode: 0640} # postinst sets the group, which does not exist before
     packager: rpm
   - src: dist/package/packaging/headroom.cil
     dst: /usr/share/selinux/packages/headroom.cil

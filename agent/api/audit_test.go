@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -56,8 +57,26 @@ func TestReadOnlySocket(t *testing.T) {
 	if _, err := c.SetDrain(t.Context(), true, ""); err == nil || !strings.Contains(err.Error(), "you have read-only access") {
 		t.Errorf("an order is answered with %v", err)
 	}
-	if info, err := os.Stat(ReadOnlyPath(path)); err != nil || info.Mode().Perm() != 0o666 {
+	if info, err := os.Stat(ReadOnlyPath(path)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
+	}
+}
+
+func TestSocketOpensOnlyToAGroupThatExists(t *testing.T) {
+	own, err := user.LookupGroupId(strconv.Itoa(os.Getgid()))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for group, want := range map[string]os.FileMode{own.Name: 0o660, "no-such-group": 0o600} {
+		path := filepath.Join(t.TempDir(), "ro.sock")
+		defer listenAt(t, path, ListenReadOnly).Close()
+
+		errOpen := OpenToGroup(path, group)
+		info, err := os.Stat(path)
+		if err != nil || info.Mode().Perm() != want || (errOpen == nil) != (group == own.Name) {
+			t.Errorf("group %s: %v, %v, %v", group, errOpen, info, err)
+		}
 	}
 }
 

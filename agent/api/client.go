@@ -133,7 +133,8 @@ func (c *Client) send(ctx context.Context, method, path string, q url.Values, bo
 	case c.IsRemote() && errors.As(err, &failed):
 		return nil, fmt.Errorf("%w: %w", ErrNoAgent, failed.Err)
 	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("%w on %s: permission denied; join the socket's group or use sudo", ErrNoAgent, c.path)
+		return nil, fmt.Errorf("%w on %s: permission denied; use sudo, or join the socket's group. For read-only access, "+
+			"run `sudo usermod -aG %s $USER` and log in again", ErrNoAgent, c.path, ReadersGroup)
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fmt.Errorf("%w on %s; start it with `systemctl start headroom` or name its socket with --socket. "+
 			"From another machine you need an operator's certificate: see `headroom cert operator --help`", ErrNoAgent, c.path)

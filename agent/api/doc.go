@@ -11,7 +11,7 @@
 // wait for other hosts. Reader answers what other hosts ask.
 //
 // Whoever can open the socket may migrate VMs. It has mode 0660 and belongs to one group. A second socket
-// gives every local user read-only access.
+// gives the members of ReadersGroup read-only access.
 // The package has no listener on a network address: the agent passes the requests of operators
 // on other machines to Server.ServeOperator, once the mesh has verified their certificates.
 //

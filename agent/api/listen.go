@@ -27,19 +27,22 @@ func Listen(path, group string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := setSocketOwner(path, group); err != nil {
+	if err := OpenToGroup(path, group); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
 }
 
-// ListenReadOnly makes a socket for everybody, as that of `virsh --readonly`.
+// ReadersGroup may use the read-only socket. The package creates it.
+const ReadersGroup = "headroom-ro"
+
+// ListenReadOnly makes a socket that only the agent's own user may use, until OpenToGroup.
 func ListenReadOnly(path string) (net.Listener, error) {
 	l, err := listen(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(path, 0o666); err != nil {
+	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("set socket mode: %w", err), l.Close())
 	}
 	return l, nil
@@ -60,13 +63,22 @@ func listen(path string) (net.Listener, error) {
 	return l, nil
 }
 
-func setSocketOwner(path, group string) error {
+// OpenToGroup lets the members of a group use a socket; "" stands for the group that it has. After a failure, the
+// socket is no more open than before.
+func OpenToGroup(path, group string) error {
+	if group != "" {
+		if err := setSocketGroup(path, group); err != nil {
+			return err
+		}
+	}
+
 	if err := os.Chmod(path, 0o660); err != nil {
 		return fmt.Errorf("set socket mode: %w", err)
 	}
-	if group == "" {
-		return nil
-	}
+	return nil
+}
+
+func setSocketGroup(path, group string) error {
 	g, err := user.LookupGroup(group)
 	if err != nil {
 		return fmt.Errorf("socket group %s: %w; create it with `groupadd --system %s`, "+

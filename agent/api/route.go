@@ -14,7 +14,7 @@ const (
 	forLocalAdmins access = iota
 	// forOperators adds the operators on other machines who have read-write access.
 	forOperators
-	// forReaders adds all local users, and read-only operators.
+	// forReaders adds the members of ReadersGroup, and read-only operators.
 	forReaders
 	// forPeers adds the other hosts. A route that gathers data from the whole cluster must not have it.
 	forPeers

@@ -30,6 +30,9 @@ func Load(path string) (Config, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return Config{}, fmt.Errorf("open the configuration: %w; the package of headroom installs one", err)
 	}
+	if errors.Is(err, os.ErrPermission) {
+		return Config{}, fmt.Errorf("read the configuration: %w; use sudo. The file should belong to root and the group headroom, with mode 0640", err)
+	}
 	if err != nil {
 		return Config{}, fmt.Errorf("read the configuration: %w", err)
 	}

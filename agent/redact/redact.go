@@ -1,4 +1,4 @@
-// Package redact takes secrets out of what is shown or logged. Every user of a host may read
+// Package redact takes secrets out of what is shown or logged. Each user with read-only access may read
 // the agent's status and records.
 package redact
 

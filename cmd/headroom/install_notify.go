@@ -44,5 +44,5 @@ func setNotifyURL(configPath string, input io.Reader) error {
 	if err := writeSecret(urlPath, []byte(line)); err != nil {
 		return err
 	}
-	return replaceFile(configPath, edited)
+	return replaceSettings(configPath, edited)
 }

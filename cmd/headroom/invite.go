@@ -39,8 +39,8 @@ func (c *inviteCmd) newCommand() *cobra.Command {
 		Use:   "invite",
 		Short: "Add new hosts to a cluster, from a trusted machine",
 		Long: `Add new hosts to a cluster. The command prints a token and waits. On each new host
-run ` + "`headroom join TOKEN`" + ` meanwhile. The host gets a certificate, the gossip key and the
-settings of the cluster.
+run ` + "`headroom join -`" + ` meanwhile, and paste the token. The host gets a certificate, the
+gossip key and the settings of the cluster.
 
 Run it on a machine that you trust and that is not a hypervisor. The directory --dir holds the
 key of the cluster's certificate authority. Whoever has it can add hosts, and it never
@@ -94,7 +94,7 @@ func (c *inviteCmd) invite(ctx context.Context) error {
 	}
 	until := time.Now().Add(c.lifetime)
 	c.print(invitation{Token: inviter.Token().String(), Until: until.UTC()},
-		fmt.Sprintf("Run this on %s, until %s:\n\n  sudo headroom join %s\n\nWaiting. Ctrl-C ends the invitation.",
+		fmt.Sprintf("Run this on %s, until %s:\n\n  sudo headroom join -\n\nand paste this token:\n\n  %s\n\nWaiting. Ctrl-C ends the invitation.",
 			where, until.Format("2 January 15:04"), inviter.Token()))
 	if err = inviter.Serve(ctx, l); errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the invitation has ended: %w", err)

@@ -12,14 +12,13 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"os/user"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
@@ -30,7 +29,6 @@ import (
 	"headroom/cmd/headroom/internal/install"
 	"headroom/internal/shell"
 	"headroom/mesh"
-	"headroom/mesh/durable"
 	"headroom/mesh/invite"
 )
 
@@ -38,8 +36,6 @@ const (
 	gossipPort = install.GossipPort
 	// maxTokenLine limits a token on standard input.
 	maxTokenLine = 4096
-	// agentUser is the user that the agent runs as. The package creates it.
-	agentUser = "headroom"
 	// joinPatience is how long the agent may take to find the other hosts.
 	joinPatience = time.Minute
 )
@@ -60,8 +56,8 @@ func (c *joinCmd) newCommand() *cobra.Command {
 		Use:   "join TOKEN",
 		Short: "Make this host a member of a cluster",
 		Long: `Make this host a member of a cluster. ` + "`headroom invite`" + ` prints the token, on the machine
-with the key of the cluster's certificate authority. With - as TOKEN, the command reads it from
-standard input, which keeps it out of the process list and the shell's history.
+with the key of the cluster's certificate authority. Give - as TOKEN, and paste the token. On the
+command line, other users could read it in the process list, and sudo would log it.
 
 The command makes a key for this host, gets its certificate, and writes the settings of
 the cluster to the configuration. Then it enables and restarts the agent, waits until it has found
@@ -73,7 +69,7 @@ its data directory. It keeps its other settings. A healthy member only gets a ne
 certificate, without a restart.
 
 Undo it with ` + "`headroom leave`" + `.`,
-		Example: "  sudo headroom join headroom1-...",
+		Example: "  sudo headroom join -",
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" {
@@ -92,6 +88,10 @@ Undo it with ` + "`headroom leave`" + `.`,
 
 // joinFromInput takes the token from the first line of the input.
 func (c *joinCmd) joinFromInput(ctx context.Context, input io.Reader) error {
+	if file, isFile := input.(*os.File); isFile && isatty.IsTerminal(file.Fd()) {
+		fmt.Fprint(c.errOut, "Token: ")
+	}
+
 	in := bufio.NewReaderSize(input, maxTokenLine)
 	var token invite.Token
 	err := cli.RunUntilInterrupted(ctx, func() (err error) {
@@ -236,7 +236,7 @@ func (c *joinCmd) apply(document []byte, cfg config.Config, joined invite.Joined
 	if err == nil {
 		// The check of the result needs the files.
 		if document, err = config.Edit(c.config, document, values); err == nil {
-			err = replaceFile(c.config, document)
+			err = replaceSettings(c.config, document)
 		}
 	}
 	if err != nil && !cfg.Mesh.Enabled() {
@@ -357,7 +357,7 @@ func (c *leaveCmd) leave(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(c.config, edited); err != nil {
+	if err := replaceSettings(c.config, edited); err != nil {
 		return err
 	}
 	c.sayFarewell(ctx, cfg.Agent.Socket)
@@ -410,55 +410,4 @@ func controlService(ctx context.Context, verb string) error {
 		return fmt.Errorf("%s the agent: %w: %s", verb, err, strings.TrimSpace(string(out)))
 	}
 	return nil
-}
-
-func readConfig(path string) ([]byte, config.Config, error) {
-	cfg, err := config.Load(path)
-	if err != nil {
-		return nil, cfg, err
-	}
-	document, err := os.ReadFile(path)
-	return document, cfg, err
-}
-
-// checkWritable fails if this user may not replace the file.
-func checkWritable(path string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".headroom-*")
-	if err != nil {
-		return fmt.Errorf("change %s: %w; run the command with sudo", path, err)
-	}
-	return errors.Join(f.Close(), os.Remove(f.Name()))
-}
-
-// writeSecret writes a file that only root and the agent can read. Operators, who are in the
-// agent's group, cannot.
-func writeSecret(path string, b []byte) error { return writeForAgent(path, b, 0o600) }
-
-// writeForAgent writes a file that belongs to the agent's user.
-func writeForAgent(path string, b []byte, mode os.FileMode) error {
-	owner := agentUserID()
-	return durable.WriteFile(path, b, durable.Options{Mode: mode, Owner: &owner})
-}
-
-// agentUserID returns the ID of the agent's user, or -1 to leave files as they are if there is no
-// such user, or no right to give files away.
-func agentUserID() int {
-	u, err := user.Lookup(agentUser)
-	if err != nil || os.Getuid() != 0 {
-		return -1
-	}
-	id, err := strconv.Atoi(u.Uid)
-	if err != nil {
-		return -1
-	}
-	return id
-}
-
-// replaceFile replaces a file at once and keeps its mode.
-func replaceFile(path string, b []byte) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	return durable.WriteFile(path, b, durable.Options{Mode: info.Mode().Perm()})
 }

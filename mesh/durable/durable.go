@@ -18,6 +18,8 @@ type Options struct {
 	Mode os.FileMode
 	// Owner is the ID of the user who gets the file; nil: the one who writes it.
 	Owner *int
+	// Group is the ID of the group that gets the file; nil: that of the user who writes it.
+	Group *int
 	// TempFolder holds the file until it is complete. It must be on the file's file system.
 	// The default is the file's own folder.
 	TempFolder string
@@ -44,6 +46,11 @@ func writeFile(path string, content []byte, o Options) (err error) {
 	defer func() { err = errors.Join(err, f.Cleanup()) }()
 	if o.Owner != nil {
 		if err := f.Chown(*o.Owner, -1); err != nil {
+			return err
+		}
+	}
+	if o.Group != nil {
+		if err := f.Chown(-1, *o.Group); err != nil {
 			return err
 		}
 	}

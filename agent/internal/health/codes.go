@@ -66,6 +66,7 @@ const (
 	ModeLowered         Code = "mode_lowered"
 	PrivilegeLost       Code = "privilege_lost"
 	MigrationsBlocked   Code = "migrations_blocked"
+	SerfKeyMissing      Code = "serf_key_missing"
 )
 
 // kind is what all problems with one code share.
@@ -135,6 +136,9 @@ var kinds = map[Code]kind{
 		remedy: "grant it again; if it was revoked on purpose, run `systemctl restart headroom` on {host}"},
 	MigrationsBlocked: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, waitsForMaintenance: true,
 		remedy: "run `headroom doctor` on {host}"},
+	SerfKeyMissing: {severity: api.SeverityWarning, waitsForMaintenance: true,
+		remedy: "as root on {host}, run `head -c 32 /dev/urandom | base64 | install -o headroom -m 600 /dev/stdin /etc/headroom/serf.key`, " +
+			"set serf.key_file to that file or remove serf.listen, and run `systemctl restart headroom`"},
 	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 15, window: 60, mayRecur: true,
 		remedy: "run `headroom plan` on {host}: it says which VM should leave, or why none can"},
 	StorageSlow: {severity: api.SeverityWarning, beginDelay: 6, endDelay: 15, window: 60, mayRecur: true,

@@ -29,7 +29,7 @@ func newStorageObstacle(id finding.ID, risk api.ShutdownRisk, text, remedy strin
 	return api.ShutdownObstacle{ID: id, Cause: api.NeededByStorage, Risk: risk, Text: text, Remedy: remedy}
 }
 
-// judgeStorage runs one check at a time, because any local user may ask. Callers share a check that began after their call.
+// judgeStorage runs one check at a time, because any reader may ask. Callers share a check that began after their call.
 func (j *Judge) judgeStorage(ctx context.Context) api.ShutdownVerdict {
 	askedAt := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, storageTimeout)

@@ -32,8 +32,8 @@
       run_once: true
 
     - name: Join the cluster
-      ansible.builtin.shell: read -r token && exec headroom join "$token" --bind {{ headroom_bind | quote }}
-      args:
+      ansible.builtin.command:
+        argv: [headroom, join, "-", --bind, "{{ headroom_bind }}"]
         stdin: "{{ lookup('file', headroom_invitation.path + '/output') | regex_search('headroom1-\\S+') }}"
       register: headroom_joined
       changed_when: true
