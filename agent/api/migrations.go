@@ -105,6 +105,8 @@ type MigrateReply struct {
 	BackupLoss string `json:"backup_loss,omitempty"`
 	// WorstCase says how much memory the destination could lack, if the migration overcommits it.
 	WorstCase string `json:"worst_case,omitempty"`
+	// Balancer says that the platform's own balancer may move the guest again.
+	Balancer string `json:"balancer,omitempty"`
 }
 
 // Destinations says where a VM could go now. Obstacles keep it on its host.

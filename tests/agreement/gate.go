@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/internal/reboot"
 )
 
 // drainRequest and the requests to migrate give the consent that `doctor` assumes for a container.
@@ -267,20 +268,35 @@ func (j *judge) compareDrain(host string) {
 		return
 	}
 
-	j.awaitRest(func() bool { return len(j.listGuestsOn(host)) == 0 })
+	hasLeft := map[string]bool{}
+	j.awaitRest(func() bool {
+		for _, guest := range guests {
+			hasLeft[guest] = hasLeft[guest] || j.cluster.Locate(guest) != host
+		}
+		return len(j.listGuestsOn(host)) == 0
+	})
 	drain, _ := client.Drain(j.ctx) // only for its note
 	for _, guest := range guests {
 		dryRun, _ := judgeDryRun("drain --dry-run", plan.Moves, errPlan, guest)
 		if dryRun.isYes && len(plan.Frozen) > 0 {
 			dryRun = answer{dryRun.source, false, plan.Frozen[0]}
 		}
-		j.compare(fmt.Sprintf("may %s leave %s", guest, host), dryRun, answer{"drain", j.cluster.Locate(guest) != host, drain.Note})
+
+		isRefilled := hasLeft[guest] && warnsOfRefill(&plan)
+		drained := answer{"drain", j.cluster.Locate(guest) != host || isRefilled, drain.Note}
+		j.compare(fmt.Sprintf("may %s leave %s", guest, host), dryRun, drained)
 	}
 
 	j.compareReboot(host)
 	_, err := client.SetDrain(j.ctx, false, "")
 	j.require(err)
 	j.compareReturn(host, guests)
+}
+
+// warnsOfRefill reports whether a dry run says that the platform's balancer may send guests to the drained host.
+func warnsOfRefill(plan *api.DrainPlan) bool {
+	isRefill := func(o api.ShutdownObstacle) bool { return o.ID.Kind() == reboot.Balancer }
+	return plan.Shutdown != nil && slices.ContainsFunc(plan.Shutdown.Obstacles, isRefill)
 }
 
 func (j *judge) compareReturn(home string, guests []string) {
@@ -320,12 +336,19 @@ func (j *judge) compareMigration(guest string) {
 
 	for _, to := range slices.Concat(j.site.Hosts[start+1:], j.site.Hosts[:start]) {
 		doctor := j.askDoctor(guest)
-		_, err := j.cluster.Connect(from).MigrateAs(j.ctx, guest, api.MigrateRequest{To: to, RestartContainers: true})
+		reply, err := j.cluster.Connect(from).MigrateAs(j.ctx, guest, api.MigrateRequest{To: to, RestartContainers: true})
+
+		hasArrived := false
 		if err == nil {
-			j.awaitRest(func() bool { return j.cluster.Locate(guest) == to })
+			j.awaitRest(func() bool {
+				hasArrived = j.cluster.Locate(guest) == to
+				return hasArrived
+			})
 		}
 
-		migrate := answer{"migrate", err == nil && j.cluster.Locate(guest) == to, fmt.Sprint(err)}
+		// The guest must stay there, unless the reply says that the platform's balancer may move it on.
+		isThere := j.cluster.Locate(guest) == to || reply.Balancer != ""
+		migrate := answer{"migrate", hasArrived && isThere, fmt.Sprint(err)}
 		j.compare(fmt.Sprintf("may %s go from %s to %s", guest, from, to), doctor.judgeMove(to), migrate)
 		if err == nil {
 			return
