@@ -149,14 +149,14 @@ func TestChangedReleasedFieldReplacesItsBlockers(t *testing.T) {
 }
 
 func TestManualListsEachCode(t *testing.T) {
-	page, err := os.ReadFile("../../docs/concepts/migration.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for code := range codeTable {
 		if code != Planned && !strings.Contains(string(page), "`"+string(code)+"`") {
-			t.Errorf("docs/concepts/migration.md lacks %s", code)
+			t.Errorf("docs/reference/api.md lacks %s", code)
 		}
 	}
 }

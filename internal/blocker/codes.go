@@ -3,7 +3,7 @@ package blocker
 // Code names a kind of blocker. The API shows these words: do not change them.
 type Code string
 
-// The codes. docs/concepts/migration.md lists them for operators.
+// The codes. docs/reference/api.md lists them for operators.
 const (
 	TiedToHost    Code = "tied_to_host"   // it uses something that only this host has
 	CannotMigrate Code = "cannot_migrate" // its state or hardware allows no migration, but a restart elsewhere
