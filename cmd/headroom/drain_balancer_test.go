@@ -11,7 +11,7 @@ import (
 	"headroom/tests/proxmox"
 )
 
-// TestGuideDrainsBesideHAsBalancer follows "Maintenance with HA" in docs/guide/proxmox.md.
+// TestGuideDrainsBesideHAsBalancer follows "Reboot one node" in docs/guide/proxmox-update.md.
 func TestGuideDrainsBesideHAsBalancer(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 
