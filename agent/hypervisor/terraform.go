@@ -27,6 +27,8 @@ func readTerraform(x *libvirtxml.Domain) platform.Terraform {
 		found.Sign = platform.TerraformNotes
 	case terraform.IsNamedIn(metadata):
 		found.Sign = platform.TerraformMetadata
+	default:
+		return platform.Terraform{}
 	}
 	return found
 }
