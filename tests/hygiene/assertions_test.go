@@ -11,6 +11,11 @@ import (
 	"testing"
 )
 
+var (
+	optionalInterfaceUsers = places{"agent"}
+	routeDeclarers         = places{"agent/api"} // see TestAgentServesEveryRoute
+)
+
 // interfacesWithoutAssertion are checked in another way.
 var interfacesWithoutAssertion = []string{
 	"tunnel.discarder",   // its only implementation is private to package mesh, which asserts the method
@@ -26,7 +31,7 @@ func TestOptionalInterfacesHaveCompileTimeAssertions(t *testing.T) {
 	checked := slices.Concat(interfacesWithoutAssertion, listCompileTimeAssertions(t))
 
 	for _, p := range loadPackages(t) {
-		if dir := dirOf(p); !isWithin(dir, "agent") || dir == "agent/api" { // see TestAgentServesEveryRoute
+		if dir := dirOf(p); !optionalInterfaceUsers.contains(dir) || routeDeclarers.contains(dir) {
 			continue
 		}
 		for expression := range p.TypesInfo.Types {

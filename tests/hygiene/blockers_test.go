@@ -18,7 +18,7 @@ var derivedFields = map[string][]string{
 }
 
 // blockerOwners derive those fields, or are mocks.
-var blockerOwners = []string{"planner/input_blockers.go", "agent/platform/blockers.go", "agent/hypervisor/simulated", "tests"}
+var blockerOwners = places{"planner/input_blockers.go", "agent/platform/blockers.go", "agent/hypervisor/simulated", "tests"}
 
 func TestOnlyTheListSetsDerivedFields(t *testing.T) {
 	for _, p := range loadPackages(t) {
@@ -55,7 +55,7 @@ func reportDerivedField(t *testing.T, p *packages.Package, expression ast.Expr, 
 
 	position := fset.Position(expression.Pos())
 	file := dirOf(p) + "/" + filepath.Base(position.Filename)
-	if !slices.ContainsFunc(blockerOwners, func(place string) bool { return isWithin(file, place) }) {
+	if !blockerOwners.contains(file) {
 		t.Errorf("%s:%d uses the derived field %s: %s", file, position.Line, selector.Sel.Name, advice)
 	}
 }

@@ -3,7 +3,6 @@
 // every package has a comment, that functions and files are short, and that the docs are
 // consistent.
 //
-// If a test fails after a change of the structure, update the tables in hygiene_test.go.
-//
-// The package has no code except tests, and imports nothing of this module.
+// imports_test.go has all rules about imports. A rule fails if a path that it names matches nothing, so add a new
+// table of paths to listNamedPlaces.
 package hygiene

@@ -4,9 +4,10 @@ import (
 	"go/types"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
+
+var keepersOfFiles = places{"agent", "mesh", "cmd/headroom/join.go", "cmd/headroom/hostfiles.go"}
 
 // plainWriters are the files that may write or rename a file without package durable.
 var plainWriters = map[string]string{
@@ -25,8 +26,7 @@ func TestKeptFilesAreSynced(t *testing.T) {
 				continue
 			}
 			file := dir + "/" + filepath.Base(fset.Position(name.Pos()).Filename)
-			keeps := isWithin(dir, "agent") || isWithin(dir, "mesh") || strings.HasPrefix(file, "cmd/headroom/join")
-			if keeps && plainWriters[file] == "" {
+			if keepersOfFiles.contains(file) && plainWriters[file] == "" {
 				t.Errorf("%s calls %s: use package mesh/durable", fset.Position(name.Pos()), f.FullName())
 			}
 		}

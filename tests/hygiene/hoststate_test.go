@@ -13,7 +13,7 @@ var gossipFields = []string{"headroom/mesh.Member.Status", "headroom/mesh.Tags.D
 	"headroom/agent/api.Member.Status", "headroom/agent/api.ClusterHost.Status"}
 
 // gossipReaders are the inventory, the mocks, and the code that only passes the status on.
-var gossipReaders = []string{"mesh", "agent/internal/cluster/hosts", "agent/api/hoststate.go",
+var gossipReaders = places{"mesh", "agent/internal/cluster/hosts", "agent/api/hoststate.go",
 	"tests", "internal/meshtest", "cmd/headroom/internal/text/texttest",
 	"agent/serfrpc", "agent/socket/metrics.go", "cmd/headroom/members.go"}
 
@@ -23,8 +23,7 @@ func TestOnlyTheInventoryInterpretsGossip(t *testing.T) {
 			position := fset.Position(expression.Pos())
 			file := dirOf(p) + "/" + filepath.Base(position.Filename)
 			field := strings.TrimPrefix(findOwner(selection).String(), "*") + "." + expression.Sel.Name
-			mayRead := slices.ContainsFunc(gossipReaders, func(place string) bool { return isWithin(file, place) })
-			if slices.Contains(gossipFields, field) && !mayRead {
+			if slices.Contains(gossipFields, field) && !gossipReaders.contains(file) {
 				t.Errorf("%s:%d uses %s: use the host's api.HostState", file, position.Line, field)
 			}
 		}

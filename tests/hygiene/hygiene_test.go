@@ -76,132 +76,12 @@ func dirOf(p *packages.Package) string {
 // isWithin reports whether path is dir or below dir.
 func isWithin(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
-// importBan says that packages in the folder from must not import the package to or those
-// below it.
-type importBan struct{ from, to, why string }
-
-var importBans = []importBan{
-	{"bpf", "headroom/predict", "sampling does not depend on how samples are used"},
-	{"bpf", "headroom/planner", "sampling does not depend on how samples are used"},
-	{"bpf", "headroom/mesh", "sampling also works on a host without a cluster"},
-	{"bpf", "headroom/agent", "the agent joins the other packages, so they must not depend on it"},
-	{"predict", "headroom/bpf", "a forecast works on any series"},
-	{"predict", "headroom/planner", "a forecast does not depend on how it is used"},
-	{"predict", "headroom/mesh", "a forecast needs no cluster"},
-	{"predict", "headroom/agent", "the agent joins the other packages, so they must not depend on it"},
-	{"planner", "headroom/bpf", "the planner gets all measurements as values"},
-	{"planner", "headroom/mesh", "the planner gets gossip as values"},
-	{"planner", "headroom/agent", "the agent joins the other packages, so they must not depend on it"},
-	{"mesh", "headroom/bpf", "the mesh transports bytes and does not know their meaning"},
-	{"mesh", "headroom/predict", "the mesh transports bytes and does not know their meaning"},
-	{"mesh", "headroom/planner", "the mesh transports bytes and does not know their meaning"},
-	{"mesh", "headroom/agent", "the agent joins the other packages, so they must not depend on it"},
-	{"agent/api", "headroom/mesh", "the API has types of its own"},
-	{"agent/api", "headroom/planner", "the API has types of its own, so that it does not change with the planner"},
-	{"agent/events", "headroom/planner", "an event is text"},
-	{"agent/events", "headroom/mesh", "an event is text"},
-	{"agent/orders", "headroom/mesh", "package peers exchanges the orders, and this package only keeps them"},
-	{"agent/orders", "headroom/agent", "an order does not depend on who gives or shows it"},
-	{"agent/records", "headroom/mesh", "records are kept the same way on a host without a cluster"},
-	{"agent/records", "headroom/agent/hypervisor", "records are kept the same way for each hypervisor"},
-	{"agent/vms", "headroom/planner", "measuring VMs does not depend on decisions"},
-	{"agent/vms", "headroom/mesh", "measuring VMs works without a cluster"},
-	{"agent/vms", "headroom/agent/api", "measuring VMs does not depend on how they are shown"},
-	{"agent/peers", "headroom/agent/hypervisor", "hosts talk about VMs, and package migration touches them"},
-	{"agent/peers", "headroom/bpf", "hosts exchange forecasts, not counters"},
-	{"agent/history", "headroom/planner", "the history stores bytes and does not know their meaning"},
-	{"agent/host", "headroom/planner", "measuring the host does not depend on decisions"},
-	{"agent/hypervisor", "headroom/planner", "the driver does not depend on decisions"},
-	{"agent/migration", "headroom/mesh", "messages are sent by a function, so that tests need no network"},
-	{"agent/migration", "headroom/agent/history", "the journal is an interface, so that tests can let it fail"},
-}
-
-const commandParts = "headroom/cmd/headroom/internal/"
-
-// wording lists the packages that quote commands and format measures. Every folder may import them.
-var wording = []string{"headroom/internal/measure", "headroom/internal/shell"}
-
-// onlyImports lists folders that may import only some packages of this module.
-var onlyImports = map[string][]string{
-	// They show what any program can read from the socket.
-	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts + "actions", commandParts + "top",
-		"headroom/agent/units", commandParts + "text/historytext", commandParts + "allhosts", "headroom/internal/approval", "headroom/internal/natural",
-		"headroom/internal/storagetext", "headroom/internal/agentless", "headroom/internal/rulekind", "headroom/internal/ruletext",
-		"headroom/internal/rebootcheck", "headroom/internal/verdict", "headroom/internal/incidenttext", "headroom/internal/projection",
-		"headroom/agent/names"},
-	"internal/incidenttext": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/plural"},
-	"internal/projection":   {},
-	"internal/rulekind":     {},
-	"internal/hamodel":      {},
-	"internal/measure":      {},
-	"internal/shell":        {},
-	"internal/verdict": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/agentless", "headroom/internal/plural",
-		"headroom/internal/storagetext", "headroom/internal/incidenttext"},
-	"internal/rolling": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/finding", "headroom/internal/natural",
-		"headroom/internal/reboot", "headroom/internal/rebootcheck", "headroom/mesh/bounded", "headroom/mesh/durable"},
-	"internal/migrationcause": {"headroom/agent/api"},
-	"internal/terraform":      {"headroom/agent/api"},
-	"internal/approval":       {"headroom/agent/api", "headroom/agent/names"},
-	"cmd/headroom/internal/text/historytext": {"headroom/agent/api", "headroom/agent/names", commandParts + "text/display", commandParts + "text/clustertext",
-		"headroom/internal/approval", "headroom/internal/agentless", "headroom/internal/storagetext", "headroom/internal/verdict",
-		"headroom/internal/incidenttext"},
-	"cmd/headroom/internal/text/forecasttext": {"headroom/agent/api", commandParts + "text/display"},
-	"cmd/headroom/internal/top": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext",
-		commandParts + "actions", "headroom/internal/rebootcheck"},
-	"cmd/headroom/internal/text/clustertext": {"headroom/agent/api", "headroom/agent/names", commandParts + "text/display", commandParts + "actions",
-		"headroom/internal/verdict", "headroom/internal/migrationcause"},
-	"cmd/headroom/internal/actions":  {"headroom/agent/api", commandParts + "text/display", commandParts + "allhosts", "headroom/internal/terraform"},
-	"cmd/headroom/internal/allhosts": {"headroom/agent/api"},
-	"cmd/headroom/internal/weblogin": {},
-	"cmd/headroom/internal/text/display": {"headroom/agent/api", "headroom/agent/units", "headroom/internal/plural", "headroom/internal/quiet",
-		"headroom/internal/verdict"},
-}
-
-// bannedInPure lists the standard packages that the pure folders predict and planner must
-// not import. Pure code has no I/O, no goroutines, no clock and no randomness of its own.
-var bannedInPure = []string{"os", "net", "io/fs", "syscall", "log", "log/slog", "sync", "context", "crypto/rand", "runtime", "unsafe"}
-
-// libraryHomes lists the folders that may import a library.
-var libraryHomes = map[string][]string{
-	"github.com/cilium/ebpf":          {"bpf", "tests/bench"},
-	"github.com/hashicorp/serf":       {"mesh"},
-	"github.com/hashicorp/memberlist": {"mesh"},
-	"github.com/dgraph-io/badger":     {"agent/history", "tests/bench"},
-	"libvirt.org/go/libvirt":          {"agent/hypervisor", "tests/bench"},
-	"libvirt.org/go/libvirtxml":       {"agent/hypervisor", "tests/lab"},
-}
-
-func TestImports(t *testing.T) {
-	for _, p := range loadImports(t) {
-		dir := dirOf(p)
-		for imported := range p.Imports {
-			for _, b := range importBans {
-				if isWithin(dir, b.from) && isWithin(imported, b.to) {
-					t.Errorf("%s imports %s: %s", dir, imported, b.why)
-				}
-			}
-			if allowed, ok := onlyImports[dir]; ok && isWithin(imported, module) && !slices.Contains(slices.Concat(allowed, wording), imported) {
-				t.Errorf("%s imports %s; of this module it may import only %v", dir, imported, allowed)
-			}
-			for lib, dirs := range libraryHomes {
-				ok := slices.ContainsFunc(dirs, func(d string) bool { return isWithin(dir, d) })
-				if isWithin(imported, lib) && !ok {
-					t.Errorf("%s imports %s, which only %v may import", dir, imported, dirs)
-				}
-			}
-			if (isWithin(dir, "predict") || isWithin(dir, "planner")) && slices.Contains(bannedInPure, imported) {
-				t.Errorf("%s imports %s, but the folder is pure", dir, imported)
-			}
-		}
-	}
-}
-
 // TestPureDirs looks for goroutines, clocks and global random numbers in the pure
 // folders. The imports do not show them.
 func TestPureDirs(t *testing.T) {
 	clocks := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick"}
 	for _, p := range loadPackages(t) {
-		if dir := dirOf(p); !isWithin(dir, "predict") && !isWithin(dir, "planner") {
+		if !pureCode.contains(dirOf(p)) {
 			continue
 		}
 		for _, f := range p.Syntax {
@@ -226,7 +106,7 @@ func TestPureDirs(t *testing.T) {
 }
 
 // TestLibrariesStayHome checks that no exported declaration contains a type of a library
-// in libraryHomes.
+// that has a home.
 func TestLibrariesStayHome(t *testing.T) {
 	for _, p := range loadPackages(t) {
 		if strings.Contains(p.PkgPath, "/internal/") || p.Types.Name() == "main" { // no other folder can import these
@@ -248,7 +128,7 @@ func leakedTypes(obj types.Object) []string {
 	var out []string
 	look := func(t types.Type) {
 		text := types.TypeString(t, nil)
-		for lib := range libraryHomes {
+		for _, lib := range listLibraries() {
 			if strings.Contains(text, lib) {
 				out = append(out, text)
 			}

@@ -5,7 +5,6 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -19,16 +18,10 @@ const (
 
 var managerName = regexp.MustCompile(`(?i)incus|proxmox`)
 
-// libvirtUsers may import agent/hypervisor: libvirt's driver, the packages that it joins, and the commands about
-// libvirt. They were released under these paths.
-var libvirtUsers = []string{drivers + "/libvirt", "agent/hypervisor", "agent/migration", "agent/tunnel", "agent/images", "agent/hook",
-	openerFile, "agent/simulation.go", "agent/socket/images.go", "cmd/headroom/hook.go",
-	"cmd/headroom/internal/doctor/libvirt.go", "cmd/headroom/internal/doctor/peers.go"}
-
 // readersOfExports read the files that managers export, or their API, on any platform.
-var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/internal/recorded/source.go", "cmd/headroom/agentless.go"}
+var readersOfExports = places{"cmd/headroom/internal/series", "cmd/headroom/internal/recorded/source.go", "cmd/headroom/agentless.go"}
 
-// TestPlatformsStayInTheirDrivers checks imports, names and texts. Comments may name a platform.
+// TestPlatformsStayInTheirDrivers checks names and texts. Comments may name a platform.
 func TestPlatformsStayInTheirDrivers(t *testing.T) {
 	for _, p := range loadPackages(t) {
 		if isWithin(dirOf(p), "tests") {
@@ -36,9 +29,6 @@ func TestPlatformsStayInTheirDrivers(t *testing.T) {
 		}
 		for _, f := range p.Syntax {
 			file := path.Join(dirOf(p), filepath.Base(fset.Position(f.Pos()).Filename))
-			isIn := func(places ...string) bool {
-				return slices.ContainsFunc(places, func(d string) bool { return isWithin(file, d) })
-			}
 			ast.Inspect(f, func(n ast.Node) bool {
 				var text string
 				switch n := n.(type) {
@@ -48,10 +38,8 @@ func TestPlatformsStayInTheirDrivers(t *testing.T) {
 					text = n.Value
 				}
 				name := strings.ToLower(managerName.FindString(text))
-				switch {
-				case name != "" && !isIn(openerFile, drivers+"/"+name, installer+"/"+name+".go") && !isIn(readersOfExports...),
-					text == `"headroom/agent/hypervisor"` && !isIn(libvirtUsers...),
-					strings.HasPrefix(text, `"headroom/`+drivers+"/") && !isIn(openerFile, drivers):
+				knowers := append(places{openerFile, drivers + "/" + name, installer + "/" + name + ".go"}, readersOfExports...)
+				if name != "" && !knowers.contains(file) {
 					t.Errorf("%s has %.60s: only a driver and %s may know of a platform", file, text, openerFile)
 				}
 				return true
