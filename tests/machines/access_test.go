@@ -47,7 +47,7 @@ func TestUpgradeRestrictsAccess(t *testing.T) {
 
 	checkSerfNeedsAKey(t, m)
 
-	run(t, m, "echo generic://127.0.0.1:9/hook | headroom config set-notify-url")
+	run(t, m, "echo http://127.0.0.1:9/hook | headroom config set-notify-url")
 	checkSettingsAreRestricted(t, m, "after a rewrite")
 	run(t, m, reduceCapabilities)
 	run(t, m, "systemctl reload headroom && "+asReader+"headroom status")
