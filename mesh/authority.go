@@ -36,22 +36,22 @@ const maxNameBytes = 64
 
 // HostState is what a host tells the machine with the CA's key.
 type HostState struct {
-	ID          HostID
-	Name        string
-	Certificate []byte // DER
-	Trust       []byte // signed; empty if the configured files count
-	Members     []MemberAddress
+	ID          HostID          `json:"ID"`
+	Name        string          `json:"Name"`
+	Certificate []byte          `json:"Certificate"` // DER
+	Trust       []byte          `json:"Trust"`       // signed; empty if the configured files count
+	Members     []MemberAddress `json:"Members"`
 	// Asleep are the hosts that have switched themselves off. They have no RPC.
-	Asleep []MemberAddress `json:",omitempty"`
+	Asleep []MemberAddress `json:"Asleep,omitempty"`
 	// Gossip is the ip:port at which new hosts can join this one. Earlier releases do not send it.
-	Gossip string `json:",omitempty"`
+	Gossip string `json:"Gossip,omitempty"`
 }
 
 // MemberAddress tells where to reach a member that is alive.
 type MemberAddress struct {
-	ID   HostID
-	Name string
-	RPC  string // ip:port
+	ID   HostID `json:"ID"`
+	Name string `json:"Name"`
+	RPC  string `json:"RPC"` // ip:port
 }
 
 func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, error) {

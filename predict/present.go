@@ -9,14 +9,14 @@ import (
 
 // Present is the demand that a series has now and is likely to keep.
 type Present struct {
-	Demand float64
+	Demand float64 `json:"Demand"`
 	// Known is false without recent samples.
-	Known bool
+	Known bool `json:"Known"`
 	// Burst says that a forecast of the next minutes is too high: the series has or has just had a
 	// spike of a few samples, or a burst of a kind that was short before. Demand is without such a burst.
-	Burst bool
+	Burst bool `json:"Burst"`
 	// BurstSize is by how much that spike or burst has raised the mean of ten seconds; 0: it is not known.
-	BurstSize float64
+	BurstSize float64 `json:"BurstSize"`
 }
 
 // Surge is a time in which a series was far above its level.

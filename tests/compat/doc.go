@@ -4,7 +4,7 @@
 //
 // testdata has a directory for each release, with what it offered and what it wrote. The
 // tests fail if something of that is gone or means something else. Additions need no change here.
-// At a release, `make promises RELEASE=NAME` adds its directory. None is ever changed or removed.
+// At a release, `make promises RELEASE=NAME` adds its directory. Stored data in it is never changed or removed.
 //
 // The commands and flags are checked in cmd/headroom, because no package can import a program. What
 // internal or unexported code stores is checked beside that code, in a file compat_test.go.

@@ -176,7 +176,7 @@ func TestMetrics(t *testing.T) {
 
 // TestEvents holds the kinds of events that the agent publishes: the constants in calls of functions
 // named publish, and the field Kind of an api.Event. Those that come from the cluster are Serf's,
-// or constants that TestGoNames and TestPeerWords hold.
+// or constants that TestPeerWords holds.
 func TestEvents(t *testing.T) {
 	var today []string
 	for _, p := range loadProduct(t) {
