@@ -17,6 +17,8 @@ import (
 // TightResult has the failures of all nodes of a tight cluster.
 type TightResult struct {
 	Scheduler judge.Scheduler
+	// LacksResidentSizes is true for an assessment of version 8, whose API does not tell what a VM takes of its node's memory.
+	LacksResidentSizes bool
 	// Failures counts them by headroom's verdict. Harmful ones leave a guest down with HA's own choice.
 	Failures map[judge.RecoveryVerdict]judge.Recoveries
 	// Remedies counts the failures for which a change of HA's settings is advised, and Useless those that it leaves harmful.
@@ -29,12 +31,14 @@ func PlayTight(t *testing.T, seed uint64) TightResult {
 	random := rand.New(rand.NewPCG(seed, 2))
 	site := judge.DrawTight(random)
 	result := TightResult{Scheduler: site.Scheduler, Failures: map[judge.RecoveryVerdict]judge.Recoveries{}}
+	hasAgents := seed%2 == 0
+	result.LacksResidentSizes = !hasAgents && site.Version < 9
 
 	simulate(t, site.Nodes, func(s *simulation) {
 		s.buildSite(site)
 		s.change(func() { s.varyGuests(random) })
 
-		capacity := s.askForCapacity(seed%2 == 0)
+		capacity := s.askForCapacity(hasAgents)
 		s.change(func() {
 			for _, loss := range capacity.Hosts {
 				result.addFailure(s.Cluster, &capacity, &loss)
