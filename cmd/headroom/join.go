@@ -18,8 +18,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"headroom/agent/api"
 	"headroom/agent/config"
@@ -88,7 +88,7 @@ Undo it with ` + "`headroom leave`" + `.`,
 
 // joinFromInput takes the token from the first line of the input.
 func (c *joinCmd) joinFromInput(ctx context.Context, input io.Reader) error {
-	if file, isFile := input.(*os.File); isFile && isatty.IsTerminal(file.Fd()) {
+	if file, isFile := input.(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
 		fmt.Fprint(c.errOut, "Token: ")
 	}
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/top"
@@ -32,7 +32,7 @@ Colours follow the environment variable NO_COLOR.`,
 		Example: "  headroom top\n  headroom top --read-only",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if c.json || !isatty.IsTerminal(os.Stdout.Fd()) || !isatty.IsTerminal(os.Stdin.Fd()) {
+			if c.json || !term.IsTerminal(int(os.Stdout.Fd())) || !term.IsTerminal(int(os.Stdin.Fd())) {
 				return fmt.Errorf("%w: headroom top needs a terminal; `headroom cluster` prints the same once, also as JSON", cli.ErrUsage)
 			}
 			client := c.useClient()

@@ -13,14 +13,14 @@ import (
 	"time"
 
 	tea "charm.land/bubbletea/v2"
-	"github.com/mattn/go-isatty"
+	"golang.org/x/term"
 
 	"headroom/tests/lab"
 )
 
 func main() {
 	bin := flag.String("bin", "bin/headroom", "`path` of the program headroom")
-	plain := flag.Bool("plain", !isatty.IsTerminal(os.Stdout.Fd()), "print lines instead of drawing a screen")
+	plain := flag.Bool("plain", !term.IsTerminal(int(os.Stdout.Fd())), "print lines instead of drawing a screen")
 	simulate := flag.Bool("simulate", false, "simulate the hosts even if this machine can run a lab")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mattn/go-isatty"
+	"golang.org/x/term"
 )
 
 const eraseLine = "\r\033[K"
@@ -23,7 +23,7 @@ func ShowProgress(w io.Writer, activity string) (end func()) {
 
 // ShowActivities is ShowProgress for an activity that any goroutine may replace.
 func ShowActivities(w io.Writer) (setActivity func(string), end func()) {
-	if f, isFile := w.(*os.File); !isFile || !isatty.IsTerminal(f.Fd()) || os.Getenv("TERM") == "dumb" {
+	if f, isFile := w.(*os.File); !isFile || !term.IsTerminal(int(f.Fd())) || os.Getenv("TERM") == "dumb" {
 		return func(string) {}, func() {}
 	}
 	var activity atomic.Pointer[string]

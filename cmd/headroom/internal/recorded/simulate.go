@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"text/tabwriter"
 
-	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
@@ -258,7 +258,7 @@ func (c *simulateCmd) readTraceHosts() (out []simulate.Host, err error) {
 // error is not a terminal.
 func (c *simulateCmd) newProgressBar(policy string) func(done, of int) {
 	f, ok := c.errOut.(*os.File)
-	if !ok || !isatty.IsTerminal(f.Fd()) {
+	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil
 	}
 	const width = 40
