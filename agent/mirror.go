@@ -20,7 +20,7 @@ func (a *Agent) newMirror() (*influxdb.Mirror, error) {
 	}
 	o := influxdb.Options{URL: c.InfluxDBURL, Host: a.opts.Name, VMName: a.vmName, Logger: a.log.With("part", "influxdb")}
 	if c.InfluxDBLoginFile != "" {
-		text, err := bounded.ReadFile(c.InfluxDBLoginFile, bounded.MaxSecret)
+		text, err := bounded.ReadText(c.InfluxDBLoginFile, bounded.MaxSecret)
 		if err != nil {
 			return nil, fmt.Errorf("read the login for InfluxDB: %w; set history.influxdb_login_file", err)
 		}

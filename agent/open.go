@@ -209,7 +209,7 @@ func openListeners(_ context.Context, o *closerStack, opts *Options) error {
 		return err
 	}
 	if cfg.Serf.KeyFile != "" {
-		key, err := bounded.ReadFile(cfg.Serf.KeyFile, bounded.MaxSecret)
+		key, err := bounded.ReadText(cfg.Serf.KeyFile, bounded.MaxSecret)
 		if err != nil {
 			return fmt.Errorf("key for Serf's tools: %w", err)
 		}

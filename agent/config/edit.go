@@ -8,13 +8,19 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"headroom/mesh/bounded"
 )
 
 // Edit returns the document with other values for some settings, and leaves everything else
 // as it is: order, comments and other settings. Keys are dotted, such as "mesh.join". It
 // fails if the document or the result has a mistake. file is its name in errors.
 func Edit(file string, document []byte, values map[string]any) ([]byte, error) {
-	document = bytes.TrimPrefix(document, []byte(byteOrderMark))
+	document, err := bounded.DecodeText(document)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		section, name, ok := strings.Cut(key, ".")
 		if !ok || strings.ContainsAny(name, ".[") {
@@ -28,12 +34,11 @@ func Edit(file string, document []byte, values map[string]any) ([]byte, error) {
 		if !bytes.ContainsAny(setting, `"\`) {
 			setting = bytes.ReplaceAll(setting, []byte("'"), []byte(`"`)) // as in the rest of the file
 		}
-		var err error
 		if document, err = replaceSetting(file, document, section, key, setting); err != nil {
 			return nil, err
 		}
 	}
-	_, err := Parse(file, document)
+	_, err = Parse(file, document)
 	return document, err
 }
 
@@ -63,6 +68,11 @@ func replaceSetting(file string, document []byte, section, key string, setting [
 
 // Flatten returns the settings of a document by their dotted keys, for Edit.
 func Flatten(file string, document []byte) (map[string]any, error) {
+	document, err := bounded.DecodeText(document)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+
 	if _, err := Parse(file, document); err != nil {
 		return nil, err
 	}

@@ -44,6 +44,12 @@ func Parse(file string, document []byte) (Config, error) {
 	if len(document) > MaxFile {
 		return Config{}, fmt.Errorf("%s is larger than %d bytes; is the path right?", file, MaxFile)
 	}
+
+	document, err := bounded.DecodeText(document)
+	if err != nil {
+		return Config{}, fmt.Errorf("%s: %w", file, err)
+	}
+
 	document, oldKeys := respell(file, document)
 	o, err := locateKeys(file, document)
 	if err != nil {

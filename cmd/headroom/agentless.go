@@ -113,13 +113,14 @@ func (f *agentlessFlags) readAccess() (access agentless.Access, err error) {
 func (f *agentlessFlags) readToken() (string, error) {
 	if f.tokenFile == "" {
 		if token := os.Getenv(tokenVariable); token != "" {
-			return token, nil
+			text, err := bounded.DecodeText([]byte(token)) // as in $(cat FILE)
+			return string(text), err
 		}
 		return "", fmt.Errorf("%w: --proxmox needs an API token in %s or --proxmox-token-file. On a node, "+
 			"`pveum user token add root@pam assess --output-format json` prints a new one, and "+
 			"`pveum acl modify / --tokens 'root@pam!assess' --roles PVEAuditor` gives it read-only access", cli.ErrUsage, tokenVariable)
 	}
-	text, err := bounded.ReadFile(f.tokenFile, bounded.MaxSecret)
+	text, err := bounded.ReadText(f.tokenFile, bounded.MaxSecret)
 	if err != nil && strings.ContainsAny(f.tokenFile, "!=") { // the error would quote the secret
 		return "", fmt.Errorf("%w: --proxmox-token-file takes the name of a file; put the token itself into %s", cli.ErrUsage, tokenVariable)
 	}

@@ -138,7 +138,7 @@ func readSharedSettings(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	b, err := bounded.ReadFile(path, config.MaxFile)
+	b, err := bounded.ReadText(path, config.MaxFile)
 	if err != nil {
 		return nil, fmt.Errorf("settings for new hosts: %w", err)
 	}

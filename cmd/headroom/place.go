@@ -19,6 +19,7 @@ import (
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/agentless"
+	"headroom/mesh/bounded"
 	"headroom/planner"
 )
 
@@ -204,6 +205,11 @@ func readDomainXML(file string, in io.Reader) (string, error) {
 	}
 	if len(text) == 0 || len(text) > maxDomainXML {
 		return "", fmt.Errorf("%w: the XML is empty or longer than %d KiB: give --vcpus and --memory instead", cli.ErrUsage, maxDomainXML>>10)
+	}
+
+	text, err = bounded.DecodeText(text)
+	if err != nil {
+		return "", fmt.Errorf("read the XML: %w", err)
 	}
 	return string(text), nil
 }

@@ -14,7 +14,6 @@
 package traces
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -122,10 +121,9 @@ func listFiles(dir string) ([]string, error) {
 	return names, nil
 }
 
-// readText returns the text of a file, without the mark that Windows puts before UTF-8.
 func readText(name string, limit int64) (string, error) {
-	text, err := bounded.ReadFile(name, limit)
-	return string(bytes.TrimPrefix(text, []byte("\ufeff"))), err
+	text, err := bounded.ReadText(name, limit)
+	return string(text), err
 }
 
 // sizeHosts derives the hosts from the demand for CPU and traffic, and from the largest VM.

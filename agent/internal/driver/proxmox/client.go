@@ -158,7 +158,7 @@ var errToken = errors.New("no token for the API of Proxmox VE")
 // readToken reads the file each time, so that a new token needs no restart.
 func (m *Manager) readToken() (string, error) {
 	path := filepath.Join(m.root, tokenFile)
-	text, err := bounded.ReadFile(path, bounded.MaxSecret)
+	text, err := bounded.ReadText(path, bounded.MaxSecret)
 	if errors.Is(err, os.ErrPermission) {
 		return "", fmt.Errorf("%w: %w; it must have the group headroom and the mode 640", errToken, err)
 	}

@@ -89,7 +89,7 @@ func parseServer(text string) (string, error) {
 
 // parseToken also accepts the JSON in which pveum prints a new token.
 func parseToken(text string) (token string, isValid bool) {
-	token = strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "PVEAPIToken=")
+	token = strings.TrimPrefix(strings.TrimSpace(text), "PVEAPIToken=")
 	var created struct {
 		ID     string `json:"full-tokenid"`
 		Secret string `json:"value"`

@@ -72,6 +72,10 @@ func addTableFlags(f *pflag.FlagSet, o *series.Options) {
 		o.Zone, err = parseZone(text)
 		return err
 	})
+	f.Func("encoding", "`name` of the file's encoding, such as windows-1252 (default UTF-8)", func(text string) (err error) {
+		o.Encoding, err = series.ParseEncoding(text)
+		return err
+	})
 	f.Func("date", "`day` of the first row if timestamps lack the date or year, such as 2026-12-01", func(text string) (err error) {
 		if o.Date, err = time.Parse(time.DateOnly, text); err != nil {
 			return fmt.Errorf("use the format %s", time.Now().Format(time.DateOnly))

@@ -149,11 +149,11 @@ func (p Prometheus) connect() (prom.API, *http.Transport, error) {
 		}
 	}
 	if p.TokenFile != "" {
-		text, err := bounded.ReadFile(p.TokenFile, bounded.MaxSecret)
+		text, err := bounded.ReadText(p.TokenFile, bounded.MaxSecret)
 		if err != nil {
 			return nil, nil, fmt.Errorf("--prometheus-token-file: %w", err)
 		}
-		t.token = strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), "Bearer ")
+		t.token = strings.TrimPrefix(strings.TrimSpace(string(text)), "Bearer ")
 		if t.token == "" || strings.ContainsFunc(t.token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return nil, nil, fmt.Errorf("--prometheus-token-file: %s must contain only the token", p.TokenFile)
 		}

@@ -14,6 +14,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"golang.org/x/text/encoding"
 )
 
 // Limits of the input.
@@ -40,6 +42,8 @@ type Options struct {
 	DateOrder  string         // DayFirst or MonthFirst
 	Decimal    string         // DecimalPoint or DecimalComma
 	Unit       Unit           // of values that have none
+	// Encoding is that of a file without a byte order mark; nil: UTF-8.
+	Encoding encoding.Encoding
 
 	// Resource is what the values must be about. What is named as something else is refused.
 	Resource Resource
@@ -81,7 +85,7 @@ type Value struct {
 
 // Read reads tables or JSON, and calls use for each value. It returns sentences that say how it was read.
 func Read(in io.Reader, o Options, use func(Value) error) (notes []string, err error) {
-	source, err := openSource(in)
+	source, err := openSource(in, o.Encoding)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +94,7 @@ func Read(in io.Reader, o Options, use func(Value) error) (notes []string, err e
 		parts: cpuParts{ofVM: map[string]*vmParts{}, hasTotal: map[string]bool{}}, guests: newGuestJoin()}
 	first, leftOut, err := r.readTables(source)
 	if err != nil {
-		return nil, err
+		return nil, adviseEncoding(err)
 	}
 	if err := r.parts.emitSums(func(v Value) error { return r.emitValue(v, nil) }); err != nil {
 		return nil, err

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding"
 )
 
 // row is a row of a table, or an object of a JSON list.
@@ -64,8 +66,8 @@ const (
 	headBytes = 2 * maxLine
 )
 
-func openSource(in io.Reader) (rowSource, error) {
-	text, err := decodeText(in)
+func openSource(in io.Reader, from encoding.Encoding) (rowSource, error) {
+	text, err := decodeText(in, from)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"headroom/mesh/bounded"
 )
@@ -36,11 +35,11 @@ func Read(path string) (Target, error) {
 	if info.Mode().Perm()&0o007 != 0 {
 		return nil, fmt.Errorf("all users have access to %s: restrict it with `chmod 0600`", path)
 	}
-	text, err := bounded.ReadFile(path, bounded.MaxSecret)
+	text, err := bounded.ReadText(path, bounded.MaxSecret)
 	if err != nil {
 		return nil, fmt.Errorf("read the URL: %w", err)
 	}
-	target, err := parseURL(extractURL(text))
+	target, err := parseURL(strings.TrimSpace(string(text)))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -49,12 +48,15 @@ func Read(path string) (Target, error) {
 
 // CheckURL returns the URL in a file's content, if it is undamaged and [Read] would accept it. It contacts no server.
 func CheckURL(content []byte) (string, error) {
-	text := extractURL(content)
+	decoded, err := bounded.DecodeText(content)
+	if err != nil {
+		return "", err
+	}
+
+	text := strings.TrimSpace(string(decoded))
 	switch {
 	case text == "":
 		return "", errors.New("the file is empty: write the URL into it")
-	case !utf8.ValidString(text):
-		return "", errors.New("the file has another encoding: save it as UTF-8")
 	case strings.ContainsFunc(text, func(r rune) bool { return unicode.Is(unicode.Cf, r) }):
 		return "", errors.New("the URL has an invisible character, such as a zero-width space: copy it again as plain text")
 	}
@@ -63,10 +65,6 @@ func CheckURL(content []byte) (string, error) {
 		return "", err
 	}
 	return text, nil
-}
-
-func extractURL(content []byte) string {
-	return strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
 }
 
 func parseURL(text string) (Target, error) {
