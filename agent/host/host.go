@@ -242,8 +242,7 @@ func (r *Reader) Status() (Status, error) {
 	return s, errors.Join(cpuErr, memErr)
 }
 
-// maxFile is the largest file that is accepted, in bytes. /proc/stat has about 100 for each of up to
-// 8192 threads, and some for each interrupt.
+// maxFile is the largest file that is accepted, in bytes.
 const maxFile = 4 << 20
 
 // readFile reads a file of /proc or /sys.

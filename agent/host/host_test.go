@@ -22,13 +22,14 @@ func newFixture() fixture {
 		"proc/vmstat":                    "pswpin 0\n", "proc/swaps": "Filename Type Size Used Priority\n",
 		"proc/meminfo": "MemTotal:       16777216 kB\nMemFree:  1 kB\n" +
 			"MemAvailable:    8388608 kB\nSwapTotal: 2048 kB\nSwapFree: 1024 kB\nHugePages_Total:       0\n",
-		"proc/pressure/cpu":            "some avg10=12.50 avg60=1.00 avg300=0.10 total=1500000\n",
-		"proc/pressure/memory":         "some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7\n",
-		"proc/pressure/io":             "some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=50.00 avg60=0.00 avg300=0.00 total=0\n",
-		"proc/diskstats":               "",
-		"proc/loadavg":                 "0.20 0.18 0.12 3/80 11206\n",
-		"proc/stat":                    "cpu  100 200 300 4 5 600 700 800 900 0\ncpu0 1\nintr 5 6\nctxt 987654\nbtime 7\n",
-		"proc/self/stat":               "42 (head) room) S 1 42 42 0 -1 4194560 1 2 3 4 150 50 0 0 20 0 9 0 100 1000000 2560 18446744073709551615\n",
+		"proc/pressure/cpu":    "some avg10=12.50 avg60=1.00 avg300=0.10 total=1500000\n",
+		"proc/pressure/memory": "some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7\n",
+		"proc/pressure/io":     "some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=50.00 avg60=0.00 avg300=0.00 total=0\n",
+		"proc/diskstats":       "",
+		"proc/loadavg":         "0.20 0.18 0.12 3/80 11206\n",
+		"proc/stat":            "cpu  100 200 300 4 5 600 700 800 900 0\ncpu0 1\nintr 5 6\nctxt 987654\nbtime 7\n",
+		"proc/self/stat": "42 (head) room) S 1 42 42 0 -1 4194560 1 2 3 4 150 50 0 0 20 0 9 0 100 1000000 2560 18446744073709551615" +
+			strings.Repeat(" 0", 27),
 		"sys/class/net/eth0/speed":     "10000\n",
 		"sys/class/net/eth0/operstate": "up\n",
 		"sys/class/net/eth0/device/x":  "",
@@ -66,6 +67,13 @@ func (m fixture) read(t *testing.T, cgroup string) (Status, error) {
 func (m fixture) reader(t *testing.T, cgroup string) *Reader {
 	t.Helper()
 	root := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(root, "proc/42"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("42", filepath.Join(root, "proc/self")); err != nil {
+		t.Fatal(err)
+	}
+
 	for name, content := range m {
 		path := filepath.Join(root, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

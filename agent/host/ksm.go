@@ -49,7 +49,7 @@ func (r *Reader) measureSharedMemory() (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	machine, err := proc.Meminfo()
+	machine, err := r.readMeminfo()
 	if err != nil {
 		return 0, err
 	}

@@ -4,13 +4,12 @@ import (
 	"math"
 	"slices"
 	"testing"
-	"time"
 )
 
 func TestParseCPUList(t *testing.T) {
 	for text, want := range map[string]int{
 		"0\n": 1, "0-3": 4, "0-3,8": 5, "0,2,4-5": 4, "": 0, "\n": 0,
-		"3-1": -1, "0-": -1, "-1": -1, "0,0": -1, "4,2": -1, "0-99999999": -1, "a": -1, "0,,1": -1,
+		"3-1": -1, "0-": -1, "-1": -1, "0,0": 1, "4,2": 2, "0-99999999": -1, "a": -1, "0,,1": -1,
 	} {
 		cpus, err := parseCPUList([]byte(text))
 		n := len(cpus)
@@ -43,9 +42,9 @@ func TestParseQuotas(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{
-		"0-3,8", "150000 100000", "9223372036854771712", "MemTotal: 1 kB\nMemAvailable: 1 kB\n",
+		"0-3,8", "150000 100000", "9223372036854771712",
 		"some avg10=0.00 avg60=0.00 avg300=0.00 total=1\nfull avg10=1", "0.20 0.18 0.12 1/80 11206",
-		"1 (a b) S 1 1 1 0 -1 1 1 1 1 1 1 1 1 1 20 0 1 0 1 1 1", "10000", "cpu  1 2 3 4 5 6 7 8 9 10\n",
+		"10000",
 	} {
 		f.Add([]byte(s))
 	}
@@ -60,23 +59,14 @@ func FuzzParse(f *testing.F) {
 		if cpus, err := parseCPUList(b); err == nil && !slices.IsSorted(cpus) {
 			t.Fatalf("cpu list %v", cpus)
 		}
-		if busy, stolen, err := parseCPUTimes(b); err == nil {
-			sane(t, "CPU times", float64(busy), float64(stolen))
-		}
 		if v, ok, err := parseCPUMax(b); err == nil && ok && !(v > 0) {
 			t.Fatalf("quota %v", v)
 		}
 		if v, _, err := parseLimit(b); err == nil {
 			sane(t, "limit", v)
 		}
-		if m, err := parseMeminfo(b); err == nil {
-			sane(t, "meminfo", m.TotalMiB-1e-9, m.AvailableMiB, m.SwapUsedMiB)
-		}
 		if l, err := parseLoadavg(b); err == nil {
 			sane(t, "load", l.One, l.Five, l.Fifteen, float64(l.Runnable))
-		}
-		if o, err := parseProcessStat(b, 4096, 10*time.Millisecond); err == nil {
-			sane(t, "process stat", float64(o.CPU), o.RSSMiB, float64(o.Threads))
 		}
 		if n, err := parseSpeed(b); err == nil && n <= 0 {
 			t.Fatalf("speed %d", n)

@@ -73,10 +73,8 @@ func (r *Reader) splitIsolated(cpus []int) (shared, isolated []int, err error) {
 }
 
 func (r *Reader) readMemory(s *Status, absent func(string, error)) error {
-	b, err := readFile(filepath.Join(r.proc, "meminfo"))
-	if err == nil {
-		s.Memory, err = parseMeminfo(b)
-	}
+	var err error
+	s.Memory, err = r.readMemoryUsage()
 	if err != nil {
 		return fmt.Errorf("read the size of the memory: %w", err)
 	}
@@ -123,23 +121,6 @@ func (r *Reader) readHugePages() ([]HugePages, error) {
 		}
 	}
 	return out, nil
-}
-
-// readStat reads the context switches, the boot time and the CPU times.
-func (r *Reader) readStat(s *Status, absent func(string, error)) {
-	b, err := readFile(filepath.Join(r.proc, "stat"))
-	if err != nil {
-		absent("context_switches", err)
-		absent("cpu.busy_ns", err)
-		return
-	}
-	if seconds, err := parseStatLine(b, "btime"); err == nil {
-		s.BootedAt = time.Unix(int64(seconds), 0)
-	}
-	s.Switches, err = parseSwitches(b)
-	absent("context_switches", err)
-	s.CPU.Busy, s.CPU.Stolen, err = parseCPUTimes(b)
-	absent("cpu.busy_ns", err)
 }
 
 func (r *Reader) readPressure(kind string) (*Pressure, error) {
@@ -198,18 +179,6 @@ func (r *Reader) countNUMANodes() (int, error) {
 	}
 	nodes, err := parseCPUList(b) // the lists have the same form
 	return len(nodes), err
-}
-
-func (r *Reader) readProcessUsage() (*ProcessUsage, error) {
-	b, err := readFile(filepath.Join(r.proc, "self/stat"))
-	if err != nil {
-		return nil, err
-	}
-	o, err := parseProcessStat(b, os.Getpagesize(), clockTick)
-	if err != nil {
-		return nil, err
-	}
-	return &o, nil
 }
 
 func (r *Reader) readDisk() (*Disk, error) {

@@ -1,23 +1,13 @@
 package host
 
 import (
-	"bufio"
-	"encoding/binary"
-	"encoding/hex"
-	"io"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
+	"headroom/agent/internal/support/processes"
 	"headroom/agent/platform"
 )
-
-// maxSocketTableBytes holds about 200,000 sockets.
-const maxSocketTableBytes = 32 << 20
 
 // protocolOfPort has the standard TCP ports of storage servers. Ceph's monitors and Gluster's daemon stand for the
 // other daemons, which are in the same network.
@@ -37,13 +27,7 @@ type storageClients map[netip.Addr][]platform.StorageProtocol
 
 // findStoragePorts returns the sorted protocols of the host's open connections to storage servers, by physical port.
 func (r *Reader) findStoragePorts() map[string][]platform.StorageProtocol {
-	clients := storageClients{}
-	for _, name := range []string{"tcp", "tcp6"} {
-		if table, err := os.Open(filepath.Join(r.proc, "net", name)); err == nil {
-			clients.addSockets(io.LimitReader(table, maxSocketTableBytes))
-			table.Close()
-		}
-	}
+	clients := r.findStorageClients()
 	if len(clients) == 0 {
 		return nil
 	}
@@ -56,35 +40,17 @@ func (r *Reader) findStoragePorts() map[string][]platform.StorageProtocol {
 	return byPort
 }
 
-// addSockets reads the format of /proc/net/tcp, and ignores malformed lines.
-func (c storageClients) addSockets(table io.Reader) {
-	const localField, remoteField, stateField, established = 1, 2, 3, "01"
-	for lines := bufio.NewScanner(table); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
-		if len(fields) <= stateField || fields[stateField] != established {
-			continue
-		}
-		local := parseSocketAddress(fields[localField]).Addr()
-		protocol := protocolOfPort[parseSocketAddress(fields[remoteField]).Port()]
-		if local.IsValid() && protocol != "" && !slices.Contains(c[local], protocol) {
-			c[local] = append(c[local], protocol)
+func (r *Reader) findStorageClients() storageClients {
+	clients := storageClients{}
+	for _, socket := range processes.ListTCP(r.proc) {
+		address := socket.Local.Addr()
+		protocol := protocolOfPort[socket.Remote.Port()]
+		isStorage := socket.State == processes.Established && protocol != ""
+		if isStorage && !slices.Contains(clients[address], protocol) {
+			clients[address] = append(clients[address], protocol)
 		}
 	}
-}
-
-// parseSocketAddress parses 0100007F:0801. Each four bytes of the address are a number in the machine's byte order.
-func parseSocketAddress(text string) netip.AddrPort {
-	addressText, portText, _ := strings.Cut(text, ":")
-	raw, addressErr := hex.DecodeString(addressText)
-	port, portErr := strconv.ParseUint(portText, 16, 16)
-	if addressErr != nil || portErr != nil || len(raw)%4 != 0 {
-		return netip.AddrPort{}
-	}
-	for word := range slices.Chunk(raw, 4) {
-		binary.NativeEndian.PutUint32(word, binary.BigEndian.Uint32(word))
-	}
-	address, _ := netip.AddrFromSlice(raw) // invalid for another length
-	return netip.AddrPortFrom(address.Unmap(), uint16(port))
+	return clients
 }
 
 // listAddresses yields the host's own addresses, with their interfaces.

@@ -1,11 +1,11 @@
 package hypervisor
 
 import (
-	"fmt"
+	"cmp"
 	"os"
-	"strings"
 	"sync"
 
+	"github.com/prometheus/procfs"
 	"libvirt.org/go/libvirtxml"
 )
 
@@ -30,14 +30,14 @@ func hugePageSize(x *libvirtxml.DomainMemoryBacking) int {
 // defaultHugePage is the size of the huge pages that VMs get which ask for no size.
 var defaultHugePage = sync.OnceValue(func() int {
 	const usual = 2048
-	b, err := os.ReadFile("/proc/meminfo")
+
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return usual
 	}
-	_, rest, _ := strings.Cut(string(b), "\nHugepagesize:")
-	var size int
-	if _, err := fmt.Sscan(rest, &size); err != nil || size <= 0 {
+	info, err := proc.Meminfo()
+	if err != nil || info.Hugepagesize == nil {
 		return usual
 	}
-	return size
+	return cmp.Or(int(*info.Hugepagesize), usual)
 })

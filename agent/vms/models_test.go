@@ -119,7 +119,7 @@ func TestModelsKnowTheirAge(t *testing.T) {
 func TestProcessAge(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{"uptime": "1000.50 3000.00\n",
-		"7/stat": "7 (CPU 0/KVM) x) S 1 7 7 0 -1 4194560 1 0 0 0 5 5 0 0 20 0 1 0 90050 1 1\n"} {
+		"7/stat": "7 (CPU 0/KVM) x) S 1 7 7 0 -1 4194560 1 0 0 0 5 5 0 0 20 0 1 0 90050 1 1" + strings.Repeat(" 0", 28)} {
 		if err := os.MkdirAll(filepath.Join(dir, "7"), 0o755); err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -47,7 +48,7 @@ func TestEveryThreadMustExit(t *testing.T) {
 			if err := os.MkdirAll(dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(filepath.Join(dir, "stat"), []byte(strconv.Itoa(7)+" "+stat), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, "stat"), []byte(strconv.Itoa(7)+" "+stat+strings.Repeat(" 0", 41)), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}

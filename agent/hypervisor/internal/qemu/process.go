@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"headroom/agent/internal/support/processes"
 )
 
 // scanInterval bounds how often all of /proc is read. Otherwise each domain without a PID
@@ -45,9 +47,8 @@ func (t *Processes) FindProcess(name, id string) int {
 
 // UsesSwap reports whether private memory of a process is in the host's swap. The kernel does not tell that of shared memory.
 func (t *Processes) UsesSwap(pid int) bool {
-	_, rest, _ := strings.Cut(t.readProcFile(pid, "status"), "\nVmSwap:")
-	fields := strings.Fields(rest)
-	return len(fields) > 0 && fields[0] != "0"
+	status, err := processes.ReadStatus(t.ProcDir, pid)
+	return err == nil && status.VmSwap > 0
 }
 
 // scanProcesses returns the PIDs of all QEMU processes by domain.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"headroom/agent/internal/support/processes"
 )
 
 // If two files of a VM swap their paths, each path still leads to a descriptor of QEMU, and neither QEMU nor the kernel
@@ -25,14 +27,10 @@ type process struct {
 }
 
 func (t *Processes) identifyProcess(pid int) process {
-	const startField, tick = 19, 10 * time.Millisecond // counted from the state; see proc_pid_stat(5)
-	text := t.readProcFile(pid, "stat")
-	fields := strings.Fields(text[strings.LastIndex(text, ")")+1:])
-	if len(fields) <= startField {
-		return process{pid: pid}
-	}
-	ticks, _ := strconv.ParseInt(fields[startField], 10, 64) // 0 after an error
-	return process{pid: pid, startedAfter: time.Duration(ticks) * tick}
+	const tick = 10 * time.Millisecond
+
+	stat, _ := processes.ReadStat(t.ProcDir, pid) // zero if the process has ended
+	return process{pid: pid, startedAfter: time.Duration(stat.Starttime) * tick}
 }
 
 func (t *Processes) readProcFile(pid int, name string) string {

@@ -1,12 +1,10 @@
 package managed
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
+	"headroom/agent/internal/support/processes"
 	"headroom/agent/internal/support/sweep"
 	"headroom/agent/platform"
 )
@@ -55,15 +53,8 @@ func (c *sharedMemoryCache) markDomains(domains []platform.Domain, isShared func
 
 // hasSharedMemory asks the kernel, because a manager chooses the memory's backend by its version and the VM's devices.
 func hasSharedMemory(pid int) bool {
-	const leastKiB = 16 << 10 // a guest occupies more, and QEMU's own shared buffers less
+	const leastBytes = 16 << 20 // a guest occupies more, and QEMU's own shared buffers less
 
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return false // the process has ended
-	}
-
-	_, value, _ := strings.Cut(string(status), "\nRssShmem:")
-	var sharedKiB int
-	_, err = fmt.Sscan(value, &sharedKiB)
-	return err == nil && sharedKiB >= leastKiB
+	status, err := processes.ReadStatus("/proc", pid)
+	return err == nil && status.RssShmem >= leastBytes
 }

@@ -133,7 +133,7 @@ func TestTokenGoesOnlyToPveproxy(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.Config.ConnState = func(c net.Conn, s http.ConnState) { // as the kernel would list it
 		if s == http.StateNew {
-			writeFile(t, m, "proc/net/tcp", fmt.Sprintf("0: %08[1]X:%04[2]X %08[1]X:%04[3]X 01 0:0 0:0 0 %[4]d 0 4711\n",
+			writeFile(t, m, "proc/net/tcp", fmt.Sprintf("sl\n0: %08[1]X:%04[2]X %08[1]X:%04[3]X 01 0:0 0:0 0 %[4]d 0 4711\n",
 				binary.NativeEndian.Uint32([]byte{127, 0, 0, 1}), c.LocalAddr().(*net.TCPAddr).Port, c.RemoteAddr().(*net.TCPAddr).Port, user.Load()), 0o600)
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"headroom/agent/internal/support/processes"
 	"headroom/agent/internal/support/program"
 	"headroom/agent/internal/support/servers"
 )
@@ -56,16 +56,15 @@ var duties = []duty{
 // WhyStaysOn names a guest or a server of storage that runs here, or an inhibitor; empty: there is none. The processes
 // of some VMs do not count.
 func (m *Machine) WhyStaysOn(vmPIDs []int) string {
-	entries, err := os.ReadDir(m.findPath("proc"))
+	running, err := processes.List(m.findPath(""))
 	if err != nil {
 		return "its processes cannot be listed: " + err.Error()
 	}
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || slices.Contains(vmPIDs, pid) {
+	for _, process := range running {
+		pid, name := process.PID, process.Name
+		if slices.Contains(vmPIDs, pid) {
 			continue
 		}
-		name := strings.TrimSpace(m.readOfProcess(pid, "comm"))
 		if what := m.findDuty(pid, name); what != "" && !m.servesKnownDomain(pid, len(vmPIDs) > 0) {
 			return fmt.Sprintf("it %s (process %d, %q)", what, pid, name)
 		}
@@ -107,11 +106,8 @@ func (m *Machine) readOfProcess(pid int, file string) string {
 }
 
 func (m *Machine) hasProcess(name string) bool {
-	entries, _ := os.ReadDir(m.findPath("proc")) // the caller has just read it
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		pid, err := strconv.Atoi(e.Name())
-		return err == nil && strings.TrimSpace(m.readOfProcess(pid, "comm")) == name
-	})
+	running, _ := processes.List(m.findPath("")) // the caller has just listed them
+	return slices.ContainsFunc(running, func(p processes.Process) bool { return p.Name == name })
 }
 
 func (m *Machine) findDuty(pid int, name string) string {

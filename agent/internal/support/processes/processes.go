@@ -1,12 +1,16 @@
-// Package processes lists the processes of this host and their open files. It reads only /proc, so hung storage does not block it.
+// Package processes lists the processes of this host, their open files and the TCP sockets. It reads only /proc,
+// so hung storage does not block it.
 package processes
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sort"
 	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Process is a process or a kernel thread.
@@ -15,27 +19,60 @@ type Process struct {
 	// Name is cut to 15 bytes by the kernel.
 	Name string
 
-	dir string
+	dir  string
+	proc procfs.Proc
 }
 
 // List takes the directory that contains /proc.
 func List(root string) (all []Process, _ error) {
-	proc := filepath.Join(root, "proc")
-	entries, err := os.ReadDir(proc)
+	procDir := filepath.Join(root, "proc")
+	proc, err := procfs.NewFS(procDir)
 	if err != nil {
 		return nil, fmt.Errorf("list the processes: %w", err)
 	}
+	running, err := proc.AllProcs()
+	if err != nil {
+		return nil, fmt.Errorf("list the processes: %w", err)
+	}
+	sort.Sort(running)
 
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		if err != nil {
-			continue
-		}
-		dir := filepath.Join(proc, entry.Name())
-		name, _ := os.ReadFile(filepath.Join(dir, "comm")) // the process may have ended
-		all = append(all, Process{PID: pid, Name: strings.TrimSpace(string(name)), dir: dir})
+	for _, process := range running {
+		name, _ := process.Comm() // the process may have ended
+		all = append(all, Process{
+			PID:  process.PID,
+			Name: name,
+			dir:  filepath.Join(procDir, strconv.Itoa(process.PID)),
+			proc: process,
+		})
 	}
 	return all, nil
+}
+
+// find returns the process with a PID below a directory such as /proc.
+func find(procDir string, pid int) (procfs.Proc, error) {
+	proc, err := procfs.NewFS(procDir)
+	if err != nil {
+		return procfs.Proc{}, err
+	}
+	return proc.Proc(pid)
+}
+
+// ReadStat returns the file stat of a process.
+func ReadStat(procDir string, pid int) (procfs.ProcStat, error) {
+	process, err := find(procDir, pid)
+	if err != nil {
+		return procfs.ProcStat{}, err
+	}
+	return process.Stat()
+}
+
+// ReadStatus returns the file status of a process.
+func ReadStatus(procDir string, pid int) (procfs.ProcStatus, error) {
+	process, err := find(procDir, pid)
+	if err != nil {
+		return procfs.ProcStatus{}, err
+	}
+	return process.NewStatus()
 }
 
 // SharesNetwork is false for a process of a container, and for one that has ended. It compares a file of which each
@@ -53,13 +90,7 @@ func (p Process) SharesNetwork() bool {
 }
 
 // ListOpenFiles returns paths, and names such as "socket:[4711]". For another user's process, it needs CAP_SYS_PTRACE.
-func (p Process) ListOpenFiles() (files []string) {
-	descriptors, _ := os.ReadDir(filepath.Join(p.dir, "fd")) // the process may have ended
-	for _, descriptor := range descriptors {
-		file, err := os.Readlink(filepath.Join(p.dir, "fd", descriptor.Name()))
-		if err == nil {
-			files = append(files, file)
-		}
-	}
-	return files
+func (p Process) ListOpenFiles() []string {
+	files, _ := p.proc.FileDescriptorTargets() // the process may have ended
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" })
 }

@@ -16,6 +16,7 @@ import (
 const (
 	listener     = "0: 00000000:0CBC 00000000:0000 0A 0:0 0:0 0 0 0 4711\n"
 	remoteClient = "1: 0A01010A:0CBC 0A02020A:9000 01 0:0 0:0 0 0 0 4712\n"
+	formerClient = "1: 0A01010A:0CBC 0A02020A:9000 06 0:0 0:0 0 0 0 0\n"
 	localClient  = "1: 0A01010A:0CBC 0A01010A:9000 01 0:0 0:0 0 0 0 4712\n"
 )
 
@@ -32,13 +33,14 @@ func TestListFindsOnlyServersOfThisHost(t *testing.T) {
 		"an unknown port":      {process: "iscsi_np", want: "[{iSCSI [] [] false}]"},
 		"no client":            {process: "tgtd", sockets: listener, want: "[{iSCSI [] [] true}]"},
 		"a client":             {process: "tgtd", sockets: listener + remoteClient, want: "[{iSCSI [] [10.2.2.10] false}]"},
+		"a former client":      {process: "tgtd", sockets: listener + formerClient, want: "[{iSCSI [] [] true}]"},
 		"a local client":       {process: "tgtd", sockets: listener + localClient, want: "[{iSCSI [] [] false}]"},
 		"a guest's server":     {process: "smbd", isInContainer: true, want: "[]"},
 	} {
 		root := t.TempDir()
 		err := os.CopyFS(root, fstest.MapFS{
 			"proc/7/comm": {Data: []byte(c.process + "\n")}, "proc/7/net/dev": {}, "proc/8/net/dev": {},
-			"var/lib/nfs/etab": {Data: []byte(c.exports)}, "proc/7/net/tcp": {Data: []byte(c.sockets)},
+			"var/lib/nfs/etab": {Data: []byte(c.exports)}, "proc/7/net/tcp": {Data: []byte("sl local_address rem_address\n" + c.sockets)},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -81,14 +83,4 @@ func TestServerOnAnotherPortIsIdleUntilAClientConnects(t *testing.T) {
 	if describeServer("/", NBD, own).IsIdle {
 		t.Error("it is idle with a client")
 	}
-}
-
-func FuzzSockets(f *testing.F) {
-	f.Add(listener + remoteClient)
-	f.Fuzz(func(t *testing.T, table string) {
-		sockets := parseSockets(table)
-		if usage := sockets.FindUsage(3260); len(usage.Clients) > len(sockets) {
-			t.Errorf("%+v", usage)
-		}
-	})
 }
