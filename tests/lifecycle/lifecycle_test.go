@@ -71,7 +71,10 @@ func playCase(t *testing.T, binDir string, play func(cluster)) {
 	s.FormCluster(3)
 	play(cluster{s, s.Hosts[0], s.Hosts[1], s.Hosts[2]})
 	s.Await(s.CheckHealthy)
-	s.Hosts[0].Run("headroom health")
+	s.Await(func() error { // the verdict is unknown until each host has checked itself
+		_, err := s.Hosts[0].Try("headroom health")
+		return err
+	})
 	s.Admin.Run("headroom renew")
 }
 
@@ -215,7 +218,7 @@ func playClosedPort(c cluster) {
 	for _, witness := range []*Machine{c.hv1, m} {
 		c.expectText(witness.Run("headroom doctor"), "192.0.2.4:7947")
 	}
-	c.hv1.Run("headroom health --ignore connection_failed")
+	c.expectFailure(c.hv1, "headroom health --ignore connection_failed", "UNKNOWN: no warnings were found", "hv4")
 	m.Run("iptables -F")
 }
 
