@@ -31,7 +31,7 @@ func (c *Comeback) explainFit(situation string) []string {
 
 	needed, free := measure.Sizes(c.MemoryMiB, c.FreeMiB)
 	facts := fmt.Sprintf("%s of memory is usually needed on %s for %s now off, such as %s",
-		needed, c.At.Local().Format("Monday at 15:04"), plural.Count(c.Guests, "guest"), c.Example)
+		needed, c.At.Local().Format("Monday at 15:04 MST"), plural.Count(c.Guests, "guest"), c.Example)
 	if c.IsShort() {
 		return []string{fmt.Sprintf("Warning: another %s. That exceeds the %s left %s.", facts, free, situation)}
 	}

@@ -154,7 +154,7 @@ func (u *unit) describeTakenPlace(h *host, now time.Time) string {
 
 	if n := u.needs[0]; isOff(n) {
 		needed, free := measure.Sizes(n.UsualMemory, max(0, left-planner.MiB(kept.MemoryMiB)+n.UsualMemory))
-		return fmt.Sprintf("is off, but usually needs %s of memory on %s, and %s are free then", needed, longterm.FormatTime(kept.At), free)
+		return fmt.Sprintf("needs %s of memory when it usually runs, on %s, and %s are free then", needed, longterm.FormatTime(kept.At), free)
 	}
 
 	others := slices.DeleteFunc(slices.Clone(h.OffGuests), u.standsFor)

@@ -61,6 +61,10 @@ func TestNPlus1AndSlotsAreTheSameByDayAndByNight(t *testing.T) {
 						t.Errorf("%s: %s %s", when, capacity.Summary(), health)
 					}
 
+					if share := *capacity.Hosts[0].Share; (share <= 1) != c.fits {
+						t.Errorf("%s, the guests need %.2f of the memory that remains without hv1", when, share)
+					}
+
 					slots := Ask[api.List[api.Slot]](first, "GET /slots", nil).Items
 					return slots[len(slots)-1].Free
 				}

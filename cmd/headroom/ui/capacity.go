@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/verdict"
 )
 
@@ -76,6 +77,12 @@ type capacityBody struct {
 	isAssessed bool
 	scope      capacityScope
 }
+
+// ListSteps returns what would restore N+1.
+func (b capacityBody) ListSteps() []string { return historytext.ListFailoverSteps(&b.Capacity) }
+
+// ListHACommands returns the commands to which a step refers.
+func (b capacityBody) ListHACommands() []string { return historytext.ListUnquotedCommands(&b.Capacity) }
 
 // reservationLine is a reservation with its buttons.
 type reservationLine struct {

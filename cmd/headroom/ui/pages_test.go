@@ -104,3 +104,23 @@ func TestHistoryChartsHaveTheScaleOfTheirUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestCapacityPageSaysWhatHAWouldDoWrong(t *testing.T) {
+	s, _, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	overfilled := &api.OverfilledHost{Host: "hv2", ShortMiB: 10 << 10, Remedy: "change the scheduler"}
+	body := capacityBody{Capacity: api.Capacity{Hosts: []api.Loss{{Name: "hv1", Fits: true, Overfilled: overfilled}}}}
+	var out bytes.Buffer
+	if err := s.pages["capacity"].Execute(&out, page{Frame: s.newFrame(texttest.NewCluster(3), "capacity"), Body: body}); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, text := range []string{"fit, but HA overfills hv2", "it would lack 10 GiB of memory", "after the failure of hv1, change the scheduler"} {
+		if !strings.Contains(out.String(), text) {
+			t.Errorf("the page lacks %q", text)
+		}
+	}
+}

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/text/clustertext"
 	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/measure"
 	"headroom/internal/storagetext"
 )
@@ -23,6 +25,7 @@ var templateFuncs = template.FuncMap{
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"rowLink": rowLink, "vmHistoryLink": vmHistoryLink, "hostHistoryLink": hostHistoryLink, "withCode": markCode,
 	"hostLink": hostLink, "decisionLink": decisionLink, "storageRows": storagetext.ListRows,
+	"recovery": func(l api.Loss) string { return historytext.DescribeRecovery(&l) }, "explainRecovery": historytext.ExplainRecovery,
 	"millis": func(v *float64) string {
 		if v == nil {
 			return display.Absent

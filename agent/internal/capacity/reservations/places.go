@@ -34,6 +34,7 @@ func describePlace(guest *longterm.OffGuest, host string) api.Reservation {
 		From:      next,
 		Until:     guest.Until,
 		OrderedOn: host,
+		Reason:    "only in the hours in which it usually runs",
 	}
 	if out.Until.Before(next) { // it is not known, or the guest has missed its hours
 		out.Until = next

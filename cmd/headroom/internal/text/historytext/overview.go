@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/internal/shell"
 	"headroom/internal/verdict"
 )
 
@@ -107,6 +108,13 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 	return o
 }
 
+// ListFailoverSteps returns what would restore N+1, apart from the runway's remedy.
+func ListFailoverSteps(c *api.Capacity) []string {
+	var o Overview
+	o.addFailoverStep(c)
+	return o.ListSteps()
+}
+
 // addFailoverStep covers the causes for which the runway has no remedy.
 func (o *Overview) addFailoverStep(c *api.Capacity) {
 	var bound []string
@@ -131,6 +139,10 @@ func (o *Overview) addFailoverStep(c *api.Capacity) {
 		o.addStep(urgentFailover, "Find the slow host or storage, and check again.")
 	}
 	o.addRecoverySteps(c)
+	if lacksCapacity && c.Comeback != nil {
+		o.addStep(urgentFailover, "Guests that are off count in their usual hours. If one will not start again soon, free its memory: `"+
+			shell.Join("headroom", "reserve", c.Comeback.Example, "--release")+"`")
+	}
 	if c.HoldsAtMeasuredUse() {
 		o.addStep(urgentFailover, "Check which guests fill their memory when they boot. Shrink them, or restart them last after a failure.")
 	} else if lacksCapacity && !hasRemedy && len(c.Silent) == 0 {

@@ -84,6 +84,17 @@ func (r *Report) addRecoveryTables(c *api.Capacity, rows int) {
 	r.addTables(len(commands.Rows), commands)
 }
 
+// ExplainRecovery has a sentence for each thing that HA may do wrong after a failure.
+func ExplainRecovery(l api.Loss) (sentences []string) {
+	for _, g := range l.Endangered {
+		sentences = append(sentences, "HA may choose "+cmp.Or(g.Host, "no node")+" for "+g.Name+": "+g.Reason+".")
+	}
+	if o := l.Overfilled; o != nil {
+		sentences = append(sentences, "HA may send too many guests to "+o.Host+": "+describeShortage(o)+".")
+	}
+	return sentences
+}
+
 func describeShortage(o *api.OverfilledHost) string {
 	shortage := measure.Size(o.ShortMiB) + " of memory"
 	switch {
