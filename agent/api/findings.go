@@ -38,7 +38,7 @@ type FindingState string
 
 // The states of a finding on a host.
 const (
-	FindingOpen     FindingState = "open" // the host refuses the guest
+	FindingOpen     FindingState = "open" // the host refuses the guest, or holds it for Terraform
 	FindingAccepted FindingState = "accepted"
 	FindingLapsed   FindingState = "lapsed" // the host stores an acceptance, and no guest has that finding
 	// FindingPermitted needs no acceptance there, such as a file in that host's libvirt.shared_paths.

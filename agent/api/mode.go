@@ -22,7 +22,8 @@ type Mode struct {
 	Terraform *TerraformNotice `json:"terraform,omitempty"`
 }
 
-// TerraformNotice names the running guests that stay on their host, because Terraform can recreate a migrated guest.
+// TerraformNotice names the guests that stay on their host, because Terraform can recreate a migrated guest.
+// Only that of a drain includes shut-off guests.
 type TerraformNotice struct {
 	Guests []string `json:"guests,omitempty"` // the first few of those guests
 	Count  int      `json:"count"`            // of all those guests

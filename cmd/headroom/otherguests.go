@@ -19,7 +19,14 @@ func describeOtherGuests(others *api.OtherGuests) (lines []string) {
 			platform.GuestUnseen: "is running, but is not managed by the agent"}[platform.GuestKind(g.Kind)]
 		lines = append(lines, fmt.Sprintf("  %s %s: %s", g.Name, what, g.Advice))
 	}
-	if len(others.ShutOff) > 0 {
+
+	isHeld := func(g api.OtherGuest) bool { return g.IsHeld }
+	isFree := func(g api.OtherGuest) bool { return !g.IsHeld }
+	switch {
+	case !slices.ContainsFunc(others.ShutOff, isFree):
+	case slices.ContainsFunc(others.ShutOff, isHeld):
+		lines = append(lines, "  `headroom drain --offline` also moves the guests that are shut off and not held.")
+	default:
 		lines = append(lines, "  `headroom drain --offline` also moves the guests that are shut off.")
 	}
 	return lines

@@ -178,3 +178,50 @@ func TestPreparedSiteIsAcceptedWithOneRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestDrainAdvisesNoMigrationOfHeldGuests(t *testing.T) {
+	simulate(t, equalNodes[:2], func(s *simulation) {
+		s.failOn(s.addContainer(dns, func(g *guest) { g.config["hostname"], g.config["tags"] = "dns", "terraform" }))
+		s.failOn(s.addContainer(dns+1, func(g *guest) { g.config["hostname"], g.config["tags"] = "ntp", "terraform" }))
+		s.startVMsWith(object{"tags": "terraform"}, object{}, object{"tags": terraform.Consent + ";terraform"})
+		s.change(func() {
+			for _, g := range []*guest{s.guests[100], s.guests[101], s.guests[102], s.containers[dns+1]} {
+				g.stop()
+			}
+		})
+		time.Sleep(2 * time.Minute)
+		client := s.clientOf("h0")
+
+		idle, err := client.Drain(s.ctx)
+		s.failOn(err)
+		if advice := fmt.Sprint(idle.Others); strings.Contains(advice, "HOST") {
+			t.Errorf("before the guests are read: %s", advice)
+		}
+
+		plan := s.previewFirstNode()
+		ordered, err := client.OrderDrain(s.ctx, api.DrainRequest{})
+		s.failOn(err)
+		time.Sleep(10 * time.Minute)
+		later, err := client.Drain(s.ctx)
+		s.failOn(err)
+
+		for _, notice := range []*api.TerraformNotice{plan.Terraform, ordered.Terraform} {
+			if notice == nil || !slices.Equal(notice.Guests, []string{"dns", "ntp", "vm100"}) {
+				t.Errorf("the notice is %+v", notice)
+			}
+		}
+		for _, others := range []*api.OtherGuests{plan.Others, ordered.Others, later.Others} {
+			guests := slices.Concat(others.Running, others.ShutOff)
+			if len(guests) != 5 {
+				t.Errorf("the other guests are %+v", guests)
+			}
+
+			for _, g := range guests {
+				isHeld := g.Name != "vm101" && g.Name != "vm102"
+				if g.IsHeld != isHeld || printedConsent.MatchString(g.Advice) != isHeld || strings.Contains(g.Advice, "HOST") == isHeld {
+					t.Errorf("%+v", g)
+				}
+			}
+		}
+	})
+}

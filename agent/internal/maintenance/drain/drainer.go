@@ -72,6 +72,9 @@ type Drainer struct {
 	following  atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
 	expecting  []planner.HostID             // those that hold capacity for the drain; guarded by replanning
 	alarmedFor time.Time                    // the last deadline that the drain has missed; Run owns it
+
+	// shutOff is the last reading of the shut-off guests, for the advice about those that a drain leaves.
+	shutOff atomic.Pointer[offlineGuests]
 }
 
 // Open reads the terms of the drain under way from the journal.
@@ -86,7 +89,13 @@ func Open(o Options) (*Drainer, error) {
 
 // Run does what is due for this host's drain until ctx ends.
 func (s *Drainer) Run(ctx context.Context) {
-	work.Repeat(ctx, time.Second, time.Second, s.tendDrain)
+	work.Repeat(ctx, time.Second, time.Second, func(ctx context.Context) {
+		s.tendDrain(ctx)
+
+		if _, isDraining := s.opts.Commands.Draining(); isDraining {
+			s.RefreshAdvice(ctx)
+		}
+	})
 }
 
 // AddToHost notes in this host the drain that is under way or scheduled.

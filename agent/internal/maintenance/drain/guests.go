@@ -18,17 +18,22 @@ func nameGuests(guests []platform.OtherGuest, run bool) (out []string) {
 }
 
 // DescribeOtherGuests returns the guests as the socket tells them; nil: there are none.
-func DescribeOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
+func (s *Drainer) DescribeOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
 	if len(guests) == 0 {
 		return nil
 	}
+
+	running := s.opts.View.Host().VMs
 	var out api.OtherGuests
 	for _, g := range guests {
 		list := &out.ShutOff
 		if g.Runs() {
 			list = &out.Running
 		}
-		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice, WasShutDown: g.Reason == platform.ReasonShutdown})
+
+		described := api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice, WasShutDown: g.Reason == platform.ReasonShutdown}
+		s.correctAdvice(&described, &g, running)
+		*list = append(*list, described)
 	}
 	return &out
 }

@@ -97,7 +97,7 @@ func listNotLive(h *planner.Host) []planner.VM {
 
 // describeUnmoved returns the host's other guests without those that the drain moves; nil: there are none.
 func (s *Drainer) describeUnmoved(moved []planner.VM) *api.OtherGuests {
-	return DescribeOtherGuests(view.OmitGuests(s.opts.View.OtherGuests(), moved))
+	return s.DescribeOtherGuests(view.OmitGuests(s.opts.View.OtherGuests(), moved))
 }
 
 // offlineNotes say in a dry run what happens to a guest that does not migrate live.
