@@ -26,6 +26,11 @@ type Terraform struct {
 	HowToConsent string
 }
 
+// IsManaged reports whether the guest has any sign, also one that does not hold it.
+func (t Terraform) IsManaged() bool {
+	return t.Sign != "" || t.HasUser || t.HasHarmlessProvider || t.HasConsent
+}
+
 // FindHoldingSign returns the sign for which the guest needs a consent that its configuration lacks, or "".
 func (t Terraform) FindHoldingSign() TerraformSign {
 	switch {

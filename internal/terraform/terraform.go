@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"headroom/agent/api"
 )
@@ -13,7 +14,7 @@ import (
 // Guide is the installed page that says how to prepare a guest.
 const Guide = "/usr/share/doc/headroom/guide/terraform.md"
 
-// Hint is the advice of an installation. It is for the guests that show no sign, which headroom cannot hold.
+// Hint is the advice of an installation, and of a switch to mode auto. It is for the guests that show no sign, which headroom cannot hold.
 const Hint = "If Terraform or Ansible manages guests, read " + Guide + ": their next run can recreate a migrated guest."
 
 // Consent is the word with which an owner lets a guest migrate. It has no dot after "headroom", because release 0.9.0
@@ -24,10 +25,14 @@ const Consent = "headroom-may-migrate"
 const maxNames = 5
 
 // IsNamedIn reports whether a guest's tags or notes mention Terraform or OpenTofu.
+// "Tofu" counts only as a word, and not in capitals, which stand for "trust on first use".
 func IsNamedIn(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool {
 		lower := strings.ToLower(text)
-		return strings.Contains(lower, "terraform") || strings.Contains(lower, "opentofu")
+		words := strings.FieldsFunc(text, func(c rune) bool { return !unicode.IsLetter(c) })
+
+		hasShortName := slices.Contains(words, "tofu") || slices.Contains(words, "Tofu")
+		return hasShortName || strings.Contains(lower, "terraform") || strings.Contains(lower, "opentofu")
 	})
 }
 

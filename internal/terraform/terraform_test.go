@@ -10,6 +10,7 @@ import (
 func TestTagsAndNotesAreRecognised(t *testing.T) {
 	for text, want := range map[string]bool{
 		"Managed by Terraform.": true, "ubuntu;terraform": true, "made-by-OpenTofu": true,
+		"tofu": true, "Managed by Tofu.": true, "tofu-managed": true, "ask christofuchs": false,
 		"": false, "host key accepted by TOFU": false, "ansible": false,
 	} {
 		if got := IsNamedIn("web", text); got != want {

@@ -1,6 +1,7 @@
 package managed
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
+	"headroom/internal/terraform"
 )
 
 // ReadRules gives a VM the rules that its owner wrote in the manager, by where they stand there, such
@@ -22,6 +24,9 @@ func ReadRules(dom *platform.Domain, written map[string][]api.Rule) {
 		var alone platform.Metadata
 		if refusal = rules.Change(&alone, api.RuleChange{Add: written[place]}); refusal != nil {
 			refusedPlace = place
+			if slices.ContainsFunc(written[place], isMisspeltConsent) {
+				refusal = errors.New("the consent has a hyphen in place of the dot: write " + terraform.Consent)
+			}
 			break
 		}
 		for _, r := range rules.List(&alone) {
@@ -38,6 +43,10 @@ func ReadRules(dom *platform.Domain, written map[string][]api.Rule) {
 	if refusal != nil {
 		RefuseRule(dom, refusedPlace, strings.TrimPrefix(refusal.Error(), api.ErrInvalid.Error()+": "))
 	}
+}
+
+func isMisspeltConsent(r api.Rule) bool {
+	return strings.EqualFold("headroom-"+r.Kind, terraform.Consent)
 }
 
 // RefuseRule keeps a VM on its host because of a rule that is not understood.

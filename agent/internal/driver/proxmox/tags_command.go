@@ -51,7 +51,13 @@ func (m *Manager) FindRuleCommand(dom *platform.Domain, changed *platform.Metada
 	if dom.Metadata.RulesProblem != "" {
 		out.OtherSteps = append(out.OtherSteps, "correct "+dom.Metadata.RulesProblem)
 	}
-	if !slices.Equal(tags, before) {
+
+	switch {
+	case slices.Equal(tags, before):
+	case dom.Terraform.IsManaged():
+		list := strings.Join(slices.Sorted(slices.Values(tags)), ";")
+		out.OtherSteps = append(out.OtherSteps, fmt.Sprintf("set the tags in its Terraform resource to %q, or the next apply undoes the change", list))
+	default:
 		out.Command = formatTagCommand(&active[i], tags)
 	}
 	return out, nil

@@ -80,6 +80,13 @@ const (
 // terraformUsers are parts of the names of users and tokens. The providers' manuals advise such names.
 var terraformUsers = []string{"terraform", "tofu"}
 
+// owningTasks create, clone, restore or start a guest. A backup, a snapshot or a console does not show whose it is.
+var owningTasks = []string{
+	"qmcreate", cloneTask, "qmrestore", "qmstart",
+	"vzcreate", "vzclone", "vzrestore", "vzstart",
+	"hastart",
+}
+
 const (
 	cloneTask = "qmclone"
 	// maxTerraformTasks is more than a node's log keeps.
@@ -132,7 +139,7 @@ func (m *Manager) findCreator(ctx context.Context, node string, g *guest, config
 	return otherCreator, nil
 }
 
-// fetchTerraformTasks returns what the users of Terraform have done to the guests of a node. The VMID of a clone is that of the new VM.
+// fetchTerraformTasks returns the owningTasks of the users of Terraform on a node. The VMID of a clone is that of the new VM.
 func (m *Manager) fetchTerraformTasks(ctx context.Context, node string) (all []task, _ error) {
 	for _, user := range terraformUsers {
 		query := fmt.Sprintf("/tasks?source=all&userfilter=%s&limit=%d", user, maxTerraformTasks)
@@ -142,7 +149,8 @@ func (m *Manager) fetchTerraformTasks(ctx context.Context, node string) (all []t
 		}
 
 		for _, t := range tasks {
-			if strings.Contains(strings.ToLower(t.findUser()), user) && !slices.Contains(deletingTasks, t.Type) {
+			name := strings.ToLower(t.findUser())
+			if strings.Contains(name, user) && terraform.IsNamedIn(name) && slices.Contains(owningTasks, t.Type) {
 				all = append(all, t)
 			}
 		}

@@ -43,6 +43,14 @@ func TestSignsOfTerraform(t *testing.T) {
 		"disk of the web UI":      {config: `{"scsi0":"` + tunedDisk + `"}`},
 		"user":                    {tasks: created, want: platform.TerraformUser},
 		"token":                   {tasks: formatTask("qmstart", "100", "root@pam!OpenTofu", 1000), want: platform.TerraformUser},
+		"tag tofu":                {tags: "tofu", want: platform.TerraformTag},
+		"notes about Tofu":        {config: `{"description":"Managed by Tofu"}`, want: platform.TerraformNotes},
+		"user tofu":               {tasks: formatTask("qmrestore", "100", "ci-tofu@pve", 1000), want: platform.TerraformUser},
+		"start under HA":          {tasks: formatTask("hastart", "100", "tofu@pve", 1000), want: platform.TerraformUser},
+		"tofu within a name":      {tasks: formatTask("qmcreate", "100", "christofuchs@pve", 1000)},
+		"backup":                  {tasks: formatTask("vzdump", "100", "terraform@pve", 1000)},
+		"snapshot":                {tasks: formatTask("qmsnapshot", "100", "terraform@pve", 1000)},
+		"console":                 {tasks: formatTask("vncproxy", "100", "terraform@pve", 1000)},
 		"another user":            {tasks: formatTask("qmcreate", "100", "root@pam", 1000)},
 		"another guest":           {tasks: formatTask("qmcreate", "101", "terraform@pve", 1000)},
 		"vmid of a deleted guest": {tasks: formatTask("qmdestroy", "100", "root@pam", 2000) + "," + created},
@@ -108,5 +116,26 @@ func TestTagsOfTheGuideSuitEveryProvider(t *testing.T) {
 	kind, _, _ := strings.Cut(strings.TrimPrefix(formatTag(api.Rule{Kind: "host", Value: "zone:a"}), tagPrefix), ".")
 	if rulekind.Find(kind).Name != "" {
 		t.Errorf("release 0.9.0 would take the label for a name of the kind %s", kind)
+	}
+}
+
+func TestRuleOfTerraformsGuestGoesIntoItsResource(t *testing.T) {
+	for tags, isTerraform := range map[string]bool{"terraform": true, terraform.Consent + ";terraform": true, "prod": false} {
+		m, dom := readTagged(t, tags)
+		changed := dom.Metadata.Clone()
+		changed.Mode = "advise"
+
+		advice := fmt.Sprint(m.StoreRules(t.Context(), &dom, &changed))
+		namesResource := strings.Contains(advice, "Terraform resource")
+		if namesResource != isTerraform || strings.Contains(advice, "qm set") == isTerraform || !strings.Contains(advice, "headroom.mode.advise") {
+			t.Errorf("%s: %s", tags, advice)
+		}
+	}
+}
+
+func TestMisspeltConsentIsCorrected(t *testing.T) {
+	_, dom := readTagged(t, "headroom.may-migrate")
+	if !strings.Contains(dom.Metadata.RulesProblem, terraform.Consent) {
+		t.Errorf("the problem is %q", dom.Metadata.RulesProblem)
 	}
 }
