@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -29,10 +30,17 @@ func (c *healthCmd) acknowledge(cmd *cobra.Command) error {
 	}
 	which := chooseAcknowledgement(c.silence.subject, health.Problems)
 
+	var count atomic.Int64 // the hosts are asked at once
 	request := func(client *api.Client, ctx context.Context) (api.Health, error) {
-		return acknowledgeOnHost(ctx, client, which)
+		removed, err := acknowledgeOnHost(ctx, client, which)
+		count.Add(int64(len(removed.Problems)))
+		return removed, err
 	}
 	err = showHosts(cmd.Context(), c.env, request, writeAcknowledged)
+	if err == nil && which.Subject != "" && count.Load() == 0 {
+		return fmt.Errorf("%w: no alarm has the subject %.80q: run the remedy that `headroom health` prints, on the host that it names",
+			api.ErrNotFound, which.Subject)
+	}
 
 	for _, p := range health.Problems {
 		if which.Code == api.ProblemVMDied && p.Code == api.ProblemAlarm {

@@ -70,7 +70,7 @@ func TestAcknowledgeRemovesOnlyWhatIsMeant(t *testing.T) {
 		left        int
 	}{
 		"subject":                {true, both, "--subject ab12", "db runs nowhere", 1},
-		"other subject":          {true, both, "--subject cd34", "Acknowledged 0 alarms", 2},
+		"other subject":          {true, both, "--subject cd34", `not found: no alarm has the subject "cd34"`, 2},
 		"empty subject":          {true, both, "--subject=", "--subject is empty", 2},
 		"no subject":             {true, both, "", "vm_died: hv1: VM web crashed", 1},
 		"no subject, no death":   {true, both[:1], "", "alarm: hv1: db runs nowhere", 0},

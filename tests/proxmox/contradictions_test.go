@@ -23,7 +23,8 @@ func TestContradictingTagsAreNamedAndMoveNothing(t *testing.T) {
 				health, err := s.operator.Health(s.ctx)
 				s.failOn(err)
 				pair := "tag " + strings.Replace(tags, ";", " contradicts tag ", 1)
-				if !strings.Contains(fmt.Sprint(health.Problems), pair) {
+				problems := fmt.Sprint(health.Problems)
+				if !strings.Contains(problems, pair) || !strings.Contains(problems, "remove one of the two rules") {
 					t.Errorf("%+v", health.Problems)
 				}
 

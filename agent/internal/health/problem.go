@@ -70,6 +70,8 @@ const SubjectTerraform = "terraform"
 
 const terraformRemedy = "to let them migrate, prepare them as " + terraform.Guide + " says; if all are prepared, run `headroom accept --terraform`"
 
+const contradictionRemedy = "remove one of the two rules; `headroom rules` lists them"
+
 func (p Problem) renderForAPI() api.HealthProblem {
 	kind := p.Code.findKind()
 	host := cmp.Or(plainWord.FindString(p.Host), "the host")
@@ -83,6 +85,9 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	}
 	if p.Code == VMTiedToHost && p.Subject == SubjectTerraform {
 		kind.remedy = terraformRemedy
+	}
+	if p.Code == RuleBroken && strings.Contains(p.Text, " contradicts ") { // its subject is the VM
+		kind.remedy = contradictionRemedy
 	}
 	if p.Code == HostUnreachable && p.Subject == subjectIsolated {
 		kind.remedy = isolationRemedy
