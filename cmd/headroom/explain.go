@@ -81,12 +81,13 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 		plan, _ = c.useClient().ClusterPlan(ctx) // the VM's host explains the newest plan, or its own decision without one
 		endProgress()
 	}
-	var arrival, pin string
+	var arrival string
+	var guest api.VM
 	x, err := queryVM(ctx, c.env, what, func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
 		x, err := client.Explain(ctx, vm)
 		if err == nil && !c.json && !isDecisionID(vm) {
 			arrival = describeArrival(ctx, client, c.useClient(), vm)
-			pin = describePin(ctx, client, vm)
+			guest = findExplainedGuest(ctx, client, vm)
 		}
 		return x, err
 	})
@@ -97,9 +98,10 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 		if arrival != "" {
 			cli.WriteRow(w, arrival)
 		}
+		writeLines(w, clustertext.DescribeHolds(&guest))
 		writeLines(w, describePlannedRelief(&plan, &x))
 		if !c.verbose && x.Decision.Summary != "" { // an older agent sends only the details
-			writeLines(w, summariseExplanation(&x, pin))
+			writeLines(w, summariseExplanation(&x, describePin(&guest)))
 			return
 		}
 		if x.IsSuperseded() {
@@ -176,15 +178,23 @@ func summariseDecision(d *api.Decision) []string {
 	return lines
 }
 
-// describePin is empty unless the VM is pinned to its host.
-func describePin(ctx context.Context, host *api.Client, name string) string {
-	vms, _ := host.Guests(ctx) // the explanation stands without it
+// findExplainedGuest returns the zero value if the host does not list the guest. The explanation stands without it.
+func findExplainedGuest(ctx context.Context, host *api.Client, name string) api.VM {
+	vms, _ := host.Guests(ctx)
 	for _, vm := range vms {
-		if vm.Pin != "" && (vm.Name == name || vm.ID == name) {
-			return vm.Name + " is pinned (" + vm.Pin + "); see `headroom rules`."
+		if vm.Name == name || vm.ID == name {
+			return vm
 		}
 	}
-	return ""
+	return api.VM{}
+}
+
+// describePin is empty unless the VM is pinned to its host.
+func describePin(vm *api.VM) string {
+	if vm.Pin == "" {
+		return ""
+	}
+	return vm.Name + " is pinned (" + vm.Pin + "); see `headroom rules`."
 }
 
 // describeArrival says when and why a VM has migrated to its host, if it has. Only the source knows why, and is asked through relay.

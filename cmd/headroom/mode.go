@@ -42,23 +42,31 @@ the new mode. Hosts do not pass it on, so repeat the command for those that retu
 				}
 				request = func(client *api.Client, ctx context.Context) (api.Mode, error) { return client.SetMode(ctx, args[0]) }
 			}
+
+			setsAuto := slices.Contains(args, "auto")
 			switch {
 			case !c.isRoaming():
-				return showHosts(cmd.Context(), c.env, request, c.writeMode)
+				return showHosts(cmd.Context(), c.env, request, func(w *tabwriter.Writer, m api.Mode) {
+					c.writeMode(w, m)
+					remindOfUnmarkedGuests(w, setsAuto)
+				})
 			case len(args) == 0:
 				return showAllHosts(cmd.Context(), c.env, request, modesTable)
 			}
-			return c.setOnAllHosts(cmd.Context(), request)
+			return c.setOnAllHosts(cmd.Context(), request, setsAuto)
 		},
 	}
 }
 
-func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mode]) error {
+func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mode], setsAuto bool) error {
 	results, err := gatherResults(ctx, c.env, request)
 	if err != nil {
 		return err
 	}
-	err = c.printResult(results, func(w *tabwriter.Writer) { modesTable(w, results) })
+	err = c.printResult(results, func(w *tabwriter.Writer) {
+		modesTable(w, results)
+		remindOfUnmarkedGuests(w, setsAuto)
+	})
 	for _, r := range results {
 		if r.Result == nil {
 			err = errors.Join(err, fmt.Errorf("the mode of %s is not set: %s", r.Host, r.Error))
@@ -109,6 +117,12 @@ func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
 		cli.WriteRow(w, results[noted].Result.Note+".")
 	}
 	writeTerraformAdvice(w, notices...)
+}
+
+func remindOfUnmarkedGuests(w io.Writer, setsAuto bool) {
+	if setsAuto {
+		cli.WriteRow(w, terraform.Hint)
+	}
 }
 
 func writeTerraformAdvice(w io.Writer, notices ...*api.TerraformNotice) {

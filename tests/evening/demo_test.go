@@ -52,7 +52,7 @@ func changeCluster(v *visitor) {
 		v.see("#mode", "advise on 3 hosts")
 
 		v.click("#mode a", "Switch to auto")
-		v.see("#auto", "(would start without your approval|Nothing would migrate now)")
+		v.see("#auto", "(would start without your approval|Nothing would migrate now).*Terraform")
 		v.confirm("button", "Set the mode")
 		v.see("#mode", "auto on 3 hosts")
 	})

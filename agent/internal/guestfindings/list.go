@@ -156,6 +156,8 @@ func (l *listing) judgeOnHost(c *candidate, reply *hosts.Reply[permissions]) api
 		l.isUsed[storedKey{reply.Host.ID, record.Finding}] = true
 	case reply.Answer.isPermitted[c.claim]:
 		state.State = api.FindingPermitted
+	case platform.Claim(c.claim) == terraformClaim && reply.Host.Name != c.host: // only its own host holds the guest
+		state.State = api.FindingPermitted
 	}
 	return state
 }

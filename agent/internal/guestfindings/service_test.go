@@ -104,3 +104,13 @@ func TestAcceptanceIsNotBoundToANamesake(t *testing.T) {
 		t.Errorf("by the UUID: %+v", got)
 	}
 }
+
+func TestHoldForTerraformIsOpenOnlyOnTheGuestsHost(t *testing.T) {
+	s := newTestSite(t)
+	s.hv2.running = []platform.Domain{newGuest("web")}
+	s.hv2.running[0].Terraform.Sign = platform.TerraformTag
+	s.expectList("web hv1=permitted hv2=open hv3=permitted")
+
+	s.accept(s.hv1, api.AcceptRequest{Guest: "web", Finding: s.list().Findings[0].Finding})
+	s.expectList("web hv1=accepted hv2=open hv3=permitted")
+}

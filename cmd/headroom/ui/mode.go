@@ -8,6 +8,7 @@ import (
 	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/text/display"
 	"headroom/cmd/headroom/internal/text/historytext"
+	"headroom/internal/terraform"
 )
 
 // modeSwitch shows the modes of the hosts, and offers the others to an operator.
@@ -41,14 +42,15 @@ func newModeSwitch(c *api.Cluster, reach actions.Reach) modeSwitch {
 // autoPreview is what mode auto would do now.
 type autoPreview struct {
 	historytext.Plan
-	Cards []stepCard
-	More  int
-	Gap   gap
+	Cards     []stepCard
+	More      int
+	Gap       gap
+	Terraform string
 }
 
 func (s *Server) previewAuto(ctx context.Context) *autoPreview {
 	const maxCards = 10
-	preview := &autoPreview{}
+	preview := &autoPreview{Terraform: terraform.Hint}
 	plan, err := s.plans.loadPlan(ctx, s.opts.Client)
 	if err != nil {
 		preview.Gap = newGap("The plan", err)

@@ -26,6 +26,8 @@ type vmBody struct {
 	VM             api.VM
 	Reference      string
 	Incidents      incidentView
+	// Holds say why it cannot be migrated.
+	Holds []string
 	// Findings are about its size, and about the incidents that it caused.
 	Findings   []string
 	Gaps       []gap
@@ -131,7 +133,8 @@ func (s *Server) addPlanning(ctx context.Context, body *vmBody, host *api.Client
 		return m.Migration == nil || m.Migration.VM != vm.ID
 	})
 
-	if !vm.IsContainer { // that action is a live migration
+	body.Holds = clustertext.DescribeHolds(vm)
+	if !vm.IsContainer && len(body.Holds) == 0 { // that action is a live migration
 		body.Actions = offerAction(reach, "Move it…", actions.Migrate, target)
 	}
 	body.Actions = append(body.Actions, offerAction(reach, "Reserve cores…", actions.Reserve, target)...)
