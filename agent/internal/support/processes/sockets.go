@@ -1,11 +1,14 @@
 package processes
 
 import (
-	"net"
+	"encoding/binary"
+	"errors"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
-
-	"github.com/prometheus/procfs"
+	"strconv"
+	"strings"
 )
 
 // TCPState is the kernel's number for the state of a socket.
@@ -26,28 +29,62 @@ type Socket struct {
 	Inode uint64
 }
 
-// ListTCP returns the sockets in the tables below a directory such as /proc. It leaves out a table that it cannot read.
-func ListTCP(procDir string) (all []Socket) {
-	proc, err := procfs.NewFS(procDir)
-	if err != nil {
-		return nil
-	}
-	v4, _ := proc.NetTCP()
-	v6, _ := proc.NetTCP6() // a kernel without IPv6 lacks it
+// The columns of /proc/net/tcp.
+const (
+	localColumn  = 1
+	remoteColumn = 2
+	stateColumn  = 3
+	userColumn   = 7
+	inodeColumn  = 9
+)
 
-	for _, line := range slices.Concat(v4, v6) {
-		all = append(all, Socket{
-			Local:  toAddrPort(line.LocalAddr, line.LocalPort),
-			Remote: toAddrPort(line.RemAddr, line.RemPort),
-			State:  TCPState(line.St),
-			UserID: int(line.UID),
-			Inode:  line.Inode,
-		})
+// ListTCP returns the sockets in the tables below a directory such as /proc. It leaves out a table that it cannot read.
+// procfs has deprecated its reader of these tables.
+func ListTCP(procDir string) (all []Socket) {
+	for _, name := range []string{"tcp", "tcp6"} {
+		table, _ := os.ReadFile(filepath.Join(procDir, "net", name)) // a kernel without IPv6 lacks tcp6
+
+		for line := range strings.Lines(string(table)) {
+			if socket, ok := parseSocket(line); ok {
+				all = append(all, socket)
+			}
+		}
 	}
 	return all
 }
 
-func toAddrPort(ip net.IP, port uint64) netip.AddrPort {
-	address, _ := netip.AddrFromSlice(ip) // procfs has checked its length
+// parseSocket reports false for the table's heading.
+func parseSocket(line string) (Socket, bool) {
+	columns := strings.Fields(line)
+	if len(columns) <= inodeColumn {
+		return Socket{}, false
+	}
+
+	state, stateErr := strconv.ParseUint(columns[stateColumn], 16, 8)
+	user, userErr := strconv.Atoi(columns[userColumn])
+	inode, inodeErr := strconv.ParseUint(columns[inodeColumn], 10, 64)
+
+	socket := Socket{
+		Local:  parseEndpoint(columns[localColumn]),
+		Remote: parseEndpoint(columns[remoteColumn]),
+		State:  TCPState(state),
+		UserID: user,
+		Inode:  inode,
+	}
+	return socket, errors.Join(stateErr, userErr, inodeErr) == nil
+}
+
+// parseEndpoint reads a text such as "0100007F:0CBC", whose address consists of 32-bit words in the host's byte order.
+func parseEndpoint(text string) netip.AddrPort {
+	addressText, portText, _ := strings.Cut(text, ":")
+
+	var bytes []byte
+	for digits := range slices.Chunk([]byte(addressText), 8) {
+		word, _ := strconv.ParseUint(string(digits), 16, 32)
+		bytes = binary.NativeEndian.AppendUint32(bytes, uint32(word))
+	}
+
+	address, _ := netip.AddrFromSlice(bytes)
+	port, _ := strconv.ParseUint(portText, 16, 16)
 	return netip.AddrPortFrom(address.Unmap(), uint16(port))
 }
