@@ -14,7 +14,7 @@ import (
 )
 
 // The platform's own commands migrate a guest that is held for Terraform, and its next apply can then destroy that guest.
-// So a drain advises them for a shut-off guest only if it knows that guest not to be held.
+// So a drain advises them only if it knows the guest not to be held.
 
 const (
 	// inspectionTime bounds the delay that advice adds to a command.
@@ -81,5 +81,7 @@ func (s *Drainer) correctAdvice(out *api.OtherGuest, guest *platform.OtherGuest,
 		out.Advice = hold.Text + "; " + hold.FindRemedy()
 	case mayBeHeld && bypassesHold:
 		out.Advice = "headroom migrate --offline " + shell.Quote(guest.Name)
+	case guest.Runs() && !areRead && bypassesHold:
+		out.Advice = "with a restart, run headroom migrate --restart-containers " + shell.Quote(guest.Name)
 	}
 }
