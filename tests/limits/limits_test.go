@@ -115,7 +115,7 @@ func (p program) writeLargeFiles(t *testing.T) {
 	t.Helper()
 	p.writeFile(t, "disk.img", "", 2<<30)
 	p.writeFile(t, "large/vm", "", 2<<30)
-	p.writeFile(t, "word/vm", strings.Repeat("1\n", 300), 60<<20)
+	p.writeFile(t, "word/vm", strings.Repeat("1\n", 300)+strings.Repeat("x", 60<<20), 0)
 	p.writeFile(t, "lines/vm.csv", strings.Repeat("\n", 60<<20), 0)
 	p.writeFile(t, "hosts.json", "["+strings.Repeat("{},", 100_000)+"{}]", 0)
 	p.writeFile(t, "long/vm", strings.Repeat("1\n", 30_000_001), 0)
@@ -143,7 +143,7 @@ func TestTooMuchInputIsRefused(t *testing.T) {
 		capMiB  int
 		says    string
 	}{
-		{"import disk.img", nil, smallCapMiB, "line 1 is longer than 4 MiB"},
+		{"import disk.img", nil, smallCapMiB, "has NUL bytes"},
 		{"import -", repeatAfter("x", "x"), smallCapMiB, "line 1 is longer than 4 MiB"},
 		{"import -", repeatAfter("time,cpu\n1,\"", "1,2\n"), smallCapMiB, "line 2: a quote is not closed"},
 		{"import -", repeatAfter(`[{"time":"`, "x"), smallCapMiB, "object 1: the object is longer than 4 MiB"},
@@ -153,7 +153,8 @@ func TestTooMuchInputIsRefused(t *testing.T) {
 		{"import --prometheus " + prometheus.URL + " --prometheus-token-file " + endless, nil, smallCapMiB, "is larger than"},
 		{"backtest -", repeatAfter("time,cpu\n", "1,"), smallCapMiB, "line 2 is longer than 4 MiB"},
 		{"backtest -", manyValues, largeCapMiB, "more than 2000000 values"},
-		{"simulate " + endless, nil, smallCapMiB, "line 1 is longer than 4 MiB"},
+		{"simulate " + endless, nil, smallCapMiB, "has NUL bytes"},
+		{"simulate -", repeatAfter("x", "x"), smallCapMiB, "line 1 is longer than 4 MiB"},
 		{"simulate -", oneValueADay, largeCapMiB, "more than 150000 days"},
 		{"simulate - --hosts " + endless, nil, smallCapMiB, "is larger than"},
 		{"simulate - --hosts hosts.json", nil, smallCapMiB, "are required"},
