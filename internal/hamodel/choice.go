@@ -108,6 +108,9 @@ type Manager struct {
 	LoadCountings []Counting `json:"load_countings,omitempty"`
 	// OwnMiB is the memory that the machine uses beside its guests. KSM can make it negative. Nil: it is not known.
 	OwnMiB *float64 `json:"own_mib,omitempty"`
+	// CountedTwiceMiB is a part of the node's own use that the needs of its VMs also include, because an assessment
+	// cannot tell whose it is. Agents measure that, and leave it 0.
+	CountedTwiceMiB float64 `json:"counted_twice_mib,omitempty"`
 	// HasGroups is true for version 8, which has no rules, and for version 9 until HA has converted the groups.
 	HasGroups bool `json:"has_groups,omitempty"`
 	// Members are by the name of each rule of the node's resources.

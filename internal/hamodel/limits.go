@@ -43,6 +43,9 @@ func (m *Manager) IsValid() bool {
 	if m.OwnMiB != nil && math.Abs(*m.OwnMiB) > maxAmount {
 		return false
 	}
+	if m.CountedTwiceMiB < 0 || m.CountedTwiceMiB > maxAmount {
+		return false
+	}
 	if len(m.Scheduler) > maxSchedulerName || len(m.Countings)+len(m.LoadCountings) > 2 {
 		return false
 	}

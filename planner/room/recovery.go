@@ -107,7 +107,7 @@ func (c *Cluster) newHANode(h *host) *hamodel.Node {
 		Manager:   *h.HA,
 		Host:      h.Name,
 		MemoryMiB: h.Machine.MemoryMiB,
-		FreeMiB:   float64(memory.Usable - memory.Needed - h.kept),
+		FreeMiB:   float64(memory.Usable-memory.Needed-h.kept) + h.HA.CountedTwiceMiB,
 		CPUs:      float64(h.Machine.Threads),
 		Use:       h.findPresentUse(),
 	}

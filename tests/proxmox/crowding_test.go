@@ -137,3 +137,19 @@ func TestTightClusters(t *testing.T) {
 		}
 	}
 }
+
+// Version 8 reports less than a VM takes, and the rest must not count both as its need and as its node's own use.
+func TestAssessmentOfVersion8CountsUnclearMemoryOnce(t *testing.T) {
+	for arriving, want := range map[int]judge.RecoveryVerdict{24: judge.PlainlyOK, 28: judge.Warned} {
+		simulate(t, equalNodes, func(s *simulation) {
+			site := newSizedSite(8, judge.Static, []int{arriving}, []int{18, 18}, []int{2})
+			site.Guests[0].HA.Priorities = map[string]int{"h0": 3, "h1": 2, "h2": 1}
+			s.buildSite(site)
+
+			capacity := s.askForCapacity(false)
+			if got := readRecoveryVerdict(&capacity, "h0"); got != want {
+				t.Errorf("with %d GiB, the verdict is %q, want %q: %s", arriving, got, want, capacity.Summary())
+			}
+		})
+	}
+}

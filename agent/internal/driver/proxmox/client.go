@@ -93,6 +93,8 @@ type Manager struct {
 	closedAt sync.Map
 	// certificate is the last one that pveproxy was seen to have.
 	certificate atomic.Pointer[x509.Certificate]
+	// countedTwiceMiB is as in hamodel.Manager. An assessment sets it before it opens its agents.
+	countedTwiceMiB float64
 
 	mu      sync.Mutex
 	details map[string]details // by Domain.ID; guarded by mu

@@ -29,6 +29,8 @@ func (m *Manager) DescribeHA() (*hamodel.Manager, map[string]hamodel.GuestFacts)
 		Members:    map[string][]hamodel.ID{},
 		TakenNames: c.ha.takenNames,
 		Stopped:    c.listStoppedResources(),
+
+		CountedTwiceMiB: m.countedTwiceMiB,
 	}
 	if manager.Scheduler == hamodel.Basic {
 		manager.Countings = c.ha.listCountings()

@@ -62,7 +62,10 @@ func (n *remoteNode) estimateResidentPeaks() {
 
 	usedMiB := float64(n.status.Memory.Used)/units.MiB - n.Present.Memory.ZFSCacheMiB
 	fallen := max(0, n.past.usedMiB.FindPeak(n.reader.began, memoryWeek)-usedMiB)
-	n.shareOut(n.UnclearMiB+fallen, vms, func(vm *recording.Guest, mib float64) {
+	given := n.shareOut(n.UnclearMiB+fallen, vms, func(vm *recording.Guest, mib float64) {
 		vm.Memory.PeakMiB = max(vm.Memory.PeakMiB, vm.ResidentMiB+mib)
 	})
+
+	// Without this part, the node and its VMs still need as much as the node had in use at its peak.
+	n.manager.countedTwiceMiB = max(0, given-fallen)
 }
