@@ -17,8 +17,6 @@ import (
 // TightResult has the failures of all nodes of a tight cluster.
 type TightResult struct {
 	Scheduler judge.Scheduler
-	// LacksResidentSizes is true for an assessment of version 8, whose API does not tell what a VM takes of its node's memory.
-	LacksResidentSizes bool
 	// Failures counts them by headroom's verdict. Harmful ones leave a guest down with HA's own choice.
 	Failures map[judge.RecoveryVerdict]judge.Recoveries
 	// Remedies counts the failures for which a change of HA's settings is advised, and Useless those that it leaves harmful.
@@ -32,7 +30,6 @@ func PlayTight(t *testing.T, seed uint64) TightResult {
 	site := judge.DrawTight(random)
 	result := TightResult{Scheduler: site.Scheduler, Failures: map[judge.RecoveryVerdict]judge.Recoveries{}}
 	hasAgents := seed%2 == 0
-	result.LacksResidentSizes = !hasAgents && site.Version < 9
 
 	simulate(t, site.Nodes, func(s *simulation) {
 		s.buildSite(site)

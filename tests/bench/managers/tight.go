@@ -82,24 +82,12 @@ func addTightFigures(r *result, results []proxmox.TightResult, firstSeed uint64)
 	}
 
 	wrongPercent := findPercent(all.wrongOK, all.ok)
-
-	var measured, estimated tightTally
-	for _, played := range results {
-		if played.LacksResidentSizes {
-			estimated.add(played)
-		} else {
-			measured.add(played)
-		}
-	}
-	table += estimated.formatRow("of all: version 8 without agents")
-	needlessPercent := findPercent(measured.needless, measured.warnings)
+	needlessPercent := findPercent(all.needless, all.warnings)
 
 	var figures counts
 	figures.add("tight_clusters", float64(len(results)))
 	figures.add("wrong_ok_percent", wrongPercent)
-	figures.add("needless_failover_warnings_percent", findPercent(all.needless, all.warnings))
-	figures.add("needless_with_resident_sizes_percent", needlessPercent)
-	figures.add("warned_among_harmless_percent", findPercent(all.needless, all.ok-all.wrongOK+all.needless))
+	figures.add("needless_failover_warnings_percent", needlessPercent)
 	figures.add("useless_crowding_remedies", all.useless)
 	maps.Copy(r.Figures, figures.values)
 
@@ -111,7 +99,7 @@ func addTightFigures(r *result, results []proxmox.TightResult, firstSeed uint64)
 		failures = append(failures, fmt.Errorf("%g %% of the failures that are called OK leave a guest down", wrongPercent))
 	}
 	if needlessPercent > maxNeedlessPercent {
-		failures = append(failures, fmt.Errorf("%g %% of the warnings are needless, although the resident sizes are known", needlessPercent))
+		failures = append(failures, fmt.Errorf("%g %% of the warnings are needless", needlessPercent))
 	}
 	if all.useless > 0 {
 		failures = append(failures, fmt.Errorf("%g remedies leave a guest down", all.useless))
