@@ -42,7 +42,7 @@ func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	expectOutput(0, maintain+"h1", "state is unknown.*"+KeyringPath+".*--check.*exit code 5")
 	expectOutput(0, maintain+"h1 --check true", "exit code 0")
 	expectOutput(0, "$1 capacity -v", `h1 must stay on: it serves storage \(Ceph\)`)
-	expectOutput(1, drain, "do not reboot this host unless you have checked.*state is unknown.*exit code 0")
+	expectOutput(1, drain, "do not reboot this host unless you have checked.*state is unknown.*exit code 5")
 
 	must(t, s.InstallKeys(ctx))
 	expectOutput(1, drain, "would stop serving I/O without mon.a.*pool vms would stop serving I/O without osd.0.*--accept ceph-pool:vms.*exit code 5")
