@@ -121,12 +121,12 @@ func (l Loss) ExplainRecovery() (sentences []string) {
 	}
 
 	if l.Overfilled != nil {
-		sentences = append(sentences, "Without "+l.Name+", "+l.Overfilled.explain()+".")
+		sentences = append(sentences, "Without "+l.Name+", "+l.Overfilled.explainShortage()+".")
 	}
 	return sentences
 }
 
-func (o *OverfilledHost) explain() string {
+func (o *OverfilledHost) explainShortage() string {
 	if o.WhyUnknown != "" {
 		return fmt.Sprintf("HA may send %s more guests than its memory holds. Its choice is not known: %s", o.Host, o.WhyUnknown)
 	}

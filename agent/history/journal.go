@@ -77,10 +77,10 @@ func (j *Journal) openCheckpointFile() (err error) {
 // Put sets the value of key. The key has 1 to 512 bytes, the value at most 64 KiB. After
 // ErrDiskFull the journal is unchanged.
 func (j *Journal) Put(key string, value []byte) error {
-	return j.put(key, value, j.update)
+	return j.putThrough(key, value, j.commitIfSpace)
 }
 
-func (j *Journal) put(key string, value []byte, update func(change) error) error {
+func (j *Journal) putThrough(key string, value []byte, update func(change) error) error {
 	if len(key) == 0 || len(key) > maxName || len(value) > maxJournalValue {
 		return fmt.Errorf("journal put %.64q of %d bytes: %w", key, len(value), ErrTooLarge)
 	}
@@ -103,7 +103,7 @@ func (j *Journal) Delete(key string) error {
 		return nil
 	}
 
-	err := j.update(change{
+	err := j.commitIfSpace(change{
 		key:   []byte(key),
 		apply: func(txn *badger.Txn) error { return txn.Delete([]byte(key)) },
 	})
@@ -120,15 +120,15 @@ type change struct {
 	apply     func(*badger.Txn) error
 }
 
-// update commits a change if the disk has space, and leaves the reserve whole.
-func (j *Journal) update(c change) error {
+// commitIfSpace commits a change if the disk has space, and leaves the reserve whole.
+func (j *Journal) commitIfSpace(c change) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
 	if err := j.prepareCommit(); err != nil {
 		return err
 	}
-	if err := j.commit(c); err != nil {
+	if err := j.commitChange(c); err != nil {
 		return err
 	}
 	if err := j.restoreReserve(); err != nil {
@@ -154,8 +154,8 @@ func (j *Journal) prepareCommit() error {
 	return nil
 }
 
-// commit applies a change, and advances the checkpoint.
-func (j *Journal) commit(c change) error {
+// commitChange applies a change, and advances the checkpoint.
+func (j *Journal) commitChange(c change) error {
 	key := c.key
 	before, _, err := j.db.get(key)
 	if err != nil {

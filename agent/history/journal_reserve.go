@@ -54,23 +54,23 @@ func (j *Journal) CheckSpace() error {
 // PutUrgent is Put for a record that a migration needs in order to end. On a full disk it uses the reserve. It still
 // returns ErrDiskFull if the journal was opened on a full disk, or if a copy-on-write file system has no free block.
 func (j *Journal) PutUrgent(key string, value []byte) error {
-	return j.put(key, value, j.updateUrgently)
+	return j.putThrough(key, value, j.commitUrgently)
 }
 
-// updateUrgently leaves it to the next ordinary write to restore the reserve, which would add to a guest's downtime.
-func (j *Journal) updateUrgently(c change) error {
+// commitUrgently leaves it to the next ordinary write to restore the reserve, which would add to a guest's downtime.
+func (j *Journal) commitUrgently(c change) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
 	err := j.prepareCommit()
 	if errors.Is(err, ErrDiskFull) && j.hasReserve() {
-		return j.commit(c)
+		return j.commitChange(c)
 	}
 	if err != nil {
 		return err
 	}
 
-	if err := j.commit(c); err != nil {
+	if err := j.commitChange(c); err != nil {
 		return err
 	}
 	return j.db.reserveBlocks()
@@ -120,7 +120,7 @@ func (j *Journal) restoreReserve() error {
 		if j.logUse.bytes <= journalOptions.memTable/2 {
 			break
 		}
-		if err := j.commit(padding); err != nil {
+		if err := j.commitChange(padding); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"headroom/internal/shell"
 )
 
-func (c *healthCmd) acknowledge(cmd *cobra.Command) error {
+func (c *healthCmd) acknowledgeProblems(cmd *cobra.Command) error {
 	if slices.ContainsFunc([]string{"silence", "unsilence", "host", "reason", "for"}, cmd.Flags().Changed) {
 		return fmt.Errorf("%w: give either a silence or --acknowledge, which takes only --subject", cli.ErrUsage)
 	}

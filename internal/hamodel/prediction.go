@@ -70,7 +70,7 @@ func (c Cluster) predictArrivals(failed *Node, scheduler Scheduler) (outcomes []
 			if incomplete := s.addNodes(failed, survivors, counting); incomplete != nil {
 				return nil, incomplete.Host + " has not reported the sizes of all its guests"
 			}
-			outcomes = append(outcomes, collectArrivals(failed, s.place))
+			outcomes = append(outcomes, collectArrivals(failed, s.placeGuest))
 		}
 	}
 	return outcomes, ""
@@ -146,7 +146,7 @@ func (n *Node) listSizes(counting Counting) (sizes []Load) {
 	return sizes
 }
 
-func (s *scorer) place(g *Guest, allowed []string) []string {
+func (s *scorer) placeGuest(g *Guest, allowed []string) []string {
 	if partnerNode := s.byGroup[g.Group]; slices.Contains(allowed, partnerNode) {
 		allowed = []string{partnerNode}
 	}

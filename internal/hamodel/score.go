@@ -34,8 +34,8 @@ func (n scoredNode) findShares() (cpu, memory float64) {
 // spread sums up the shares that the nodes have in use of one resource.
 type spread struct{ squares, highest float64 }
 
-// raise returns the spread after the share of one node has grown.
-func (s spread) raise(from, to float64) spread {
+// raiseShare returns the spread after the share of one node has grown.
+func (s spread) raiseShare(from, to float64) spread {
 	return spread{
 		squares: s.squares + (to*to - from*from),
 		highest: max(s.highest, to),
@@ -53,8 +53,8 @@ func rateStarts(nodes []scoredNode, guest Load) []criteria {
 	var cpu, memory spread
 	for _, n := range nodes {
 		cpuShare, memoryShare := n.findShares()
-		cpu = cpu.raise(0, cpuShare)
-		memory = memory.raise(0, memoryShare)
+		cpu = cpu.raiseShare(0, cpuShare)
+		memory = memory.raiseShare(0, memoryShare)
 	}
 
 	count := float64(len(nodes))
@@ -62,8 +62,8 @@ func rateStarts(nodes []scoredNode, guest Load) []criteria {
 	for i, n := range nodes {
 		cpuBefore, memoryBefore := n.findShares()
 		cpuAfter, memoryAfter := n.withGuest(guest).findShares()
-		newCPU := cpu.raise(cpuBefore, cpuAfter)
-		newMemory := memory.raise(memoryBefore, memoryAfter)
+		newCPU := cpu.raiseShare(cpuBefore, cpuAfter)
+		newMemory := memory.raiseShare(memoryBefore, memoryAfter)
 
 		ratings[i] = criteria{
 			1 + math.Sqrt(newCPU.squares/count),

@@ -116,7 +116,7 @@ func (r *importRule) binds(file string) bool {
 	return r.from.contains(file) && !r.exempt.contains(file)
 }
 
-func (r *importRule) explain() string {
+func (r *importRule) explainRule() string {
 	if r.why == "" {
 		return "that library stays in " + strings.Join(r.exempt, " and ")
 	}
@@ -156,7 +156,7 @@ func TestImports(t *testing.T) {
 		for _, imported := range imports {
 			for _, rule := range importRules {
 				if rule.binds(file) && rule.forbids(imported) {
-					t.Errorf("%s imports %s: %s", file, imported, rule.explain())
+					t.Errorf("%s imports %s: %s", file, imported, rule.explainRule())
 				}
 			}
 

@@ -168,7 +168,7 @@ func whyMisused(r api.Rule) string {
 // findContradiction says which rule of a list cannot hold together with a new one; empty: none.
 func findContradiction(list []api.Rule, r api.Rule) string {
 	for _, old := range list {
-		if old.Kind != r.Kind && contradicts(old, r) { // a rule of the same kind is replaced
+		if old.Kind != r.Kind && areContradictory(old, r) { // a rule of the same kind is replaced
 			return fmt.Sprintf("the VM has the rule %q: remove that first", old)
 		}
 	}

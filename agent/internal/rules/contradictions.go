@@ -18,7 +18,7 @@ type Written struct {
 	Origin string
 }
 
-func (w Written) describe() string { return cmp.Or(w.Origin, fmt.Sprintf("rule %q", w.Rule)) }
+func (w Written) describeOrigin() string { return cmp.Or(w.Origin, fmt.Sprintf("rule %q", w.Rule)) }
 
 // Merge gives a guest the rules of all places together. Unlike Change, it never lets a later rule replace a stricter one.
 // After an error the guest is unchanged.
@@ -26,8 +26,8 @@ func Merge(dom *platform.Domain, written []Written) error {
 	var kept []api.Rule
 	origins := map[string]string{}
 	for _, w := range written {
-		isOutranked := slices.ContainsFunc(written, func(other Written) bool { return outranks(other.Rule, w.Rule) })
-		isRepeated := slices.ContainsFunc(kept, func(other api.Rule) bool { return repeats(other, w.Rule) })
+		isOutranked := slices.ContainsFunc(written, func(other Written) bool { return outranksRule(other.Rule, w.Rule) })
+		isRepeated := slices.ContainsFunc(kept, func(other api.Rule) bool { return repeatsRule(other, w.Rule) })
 		if !isOutranked && !isRepeated {
 			kept = append(kept, w.Rule)
 			origins[w.String()] = w.Origin
@@ -63,7 +63,7 @@ func NoteContradictions(dom *platform.Domain) {
 func noteContradictions(dom *platform.Domain, written []Written) {
 	for i, first := range written {
 		for _, second := range written[i+1:] {
-			if contradicts(first.Rule, second.Rule) && !hasAllowedAlternative(written, first.Rule, second.Rule) {
+			if areContradictory(first.Rule, second.Rule) && !hasAllowedAlternative(written, first.Rule, second.Rule) {
 				AddContradiction(dom, first, second)
 			}
 		}
@@ -72,7 +72,7 @@ func noteContradictions(dom *platform.Domain, written []Written) {
 
 // AddContradiction records two rules that cannot both hold. Of two modes the stricter holds. Any other pair keeps the guest on its host.
 func AddContradiction(dom *platform.Domain, first, second Written) {
-	pair := first.describe() + " contradicts " + second.describe()
+	pair := first.describeOrigin() + " contradicts " + second.describeOrigin()
 	outcome := "the VM does not migrate"
 	if first.Kind == rulekind.Mode {
 		outcome = "the stricter mode holds"
@@ -90,8 +90,8 @@ func AddContradiction(dom *platform.Domain, first, second Written) {
 	dom.RuleContradictions[holding.String()] = pair + ", so " + outcome + ": remove one of them"
 }
 
-// outranks reports whether a rule makes another one void: as the stricter mode, or as a requirement beside a preference for the same VM or host.
-func outranks(a, b api.Rule) bool {
+// outranksRule reports whether a rule makes another one void: as the stricter mode, or as a requirement beside a preference for the same VM or host.
+func outranksRule(a, b api.Rule) bool {
 	switch {
 	case a.Kind != b.Kind:
 		return false
@@ -101,7 +101,7 @@ func outranks(a, b api.Rule) bool {
 	return hasSameValue(a, b) && isRequirement(a) && !isRequirement(b)
 }
 
-func repeats(a, b api.Rule) bool {
+func repeatsRule(a, b api.Rule) bool {
 	isSame := a.Level == b.Level && hasSameValue(a, b)
 	return a.Kind == b.Kind && (isSame || rulekind.Find(a.Kind).IsSingle)
 }
@@ -110,8 +110,8 @@ func isRequirement(r api.Rule) bool {
 	return findEffect(r) == rulekind.Require || findEffect(r) == rulekind.Forbid
 }
 
-// contradicts reports whether two rules of one guest cannot both hold.
-func contradicts(a, b api.Rule) bool {
+// areContradictory reports whether two rules of one guest cannot both hold.
+func areContradictory(a, b api.Rule) bool {
 	if a.Kind == b.Kind && rulekind.Find(a.Kind).IsSingle {
 		return !hasSameValue(a, b) && !hostname.Same(a.Value, b.Value)
 	}

@@ -68,7 +68,7 @@ func (ids VLANs) String() string {
 	return strings.Join(ranges, ", ")
 }
 
-func (ids VLANs) has(id int) bool {
+func (ids VLANs) hasID(id int) bool {
 	_, isFound := slices.BinarySearch(ids, id)
 	return isFound
 }
@@ -114,7 +114,7 @@ func (all Links) FindDroppedVLANs(name string, ids VLANs, readFilters func() (VL
 	dropped := slices.Clone(ids)
 	for _, port := range all {
 		if port.Attrs().MasterIndex == bridge.Index && LeadsOut(port) {
-			dropped = slices.DeleteFunc(dropped, filters[port.Attrs().Index].has)
+			dropped = slices.DeleteFunc(dropped, filters[port.Attrs().Index].hasID)
 		}
 	}
 	return dropped, nil

@@ -50,7 +50,7 @@ type tightTally struct {
 	ok, wrongOK, warnings, needless, remedies, useless float64
 }
 
-func (t *tightTally) add(r proxmox.TightResult) {
+func (t *tightTally) addCluster(r proxmox.TightResult) {
 	t.ok += float64(r.Failures[judge.PlainlyOK].All)
 	t.wrongOK += float64(r.Failures[judge.PlainlyOK].Harmful)
 	t.remedies += float64(r.Remedies)
@@ -74,8 +74,8 @@ func addTightFigures(r *result, results []proxmox.TightResult, firstSeed uint64)
 		var tally tightTally
 		for _, played := range results {
 			if played.Scheduler == scheduler {
-				tally.add(played)
-				all.add(played)
+				tally.addCluster(played)
+				all.addCluster(played)
 			}
 		}
 		table += tally.formatRow(string(scheduler))

@@ -13,14 +13,14 @@ func FindServerUser(proc string, server, client netip.AddrPort) (int, error) {
 	for _, socket := range processes.ListTCP(proc) {
 		// A socket that its process has closed is listed as root's, and does not count.
 		isOpen := socket.State == processes.Established && socket.Inode != 0
-		if isOpen && socket.Local == normalize(server) && socket.Remote == normalize(client) {
+		if isOpen && socket.Local == toSocketForm(server) && socket.Remote == toSocketForm(client) {
 			return socket.UserID, nil
 		}
 	}
 	return 0, errors.New("no process of this host holds the other end of the connection")
 }
 
-// normalize gives an address the form of [processes.Socket].
-func normalize(endpoint netip.AddrPort) netip.AddrPort {
+// toSocketForm gives an address the form of [processes.Socket].
+func toSocketForm(endpoint netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(endpoint.Addr().Unmap().WithZone(""), endpoint.Port())
 }

@@ -48,8 +48,8 @@ func List(root string) (all []Process, _ error) {
 	return all, nil
 }
 
-// find returns the process with a PID below a directory such as /proc.
-func find(procDir string, pid int) (procfs.Proc, error) {
+// findProcess returns the process with a PID below a directory such as /proc.
+func findProcess(procDir string, pid int) (procfs.Proc, error) {
 	proc, err := procfs.NewFS(procDir)
 	if err != nil {
 		return procfs.Proc{}, err
@@ -59,7 +59,7 @@ func find(procDir string, pid int) (procfs.Proc, error) {
 
 // ReadStat returns the file stat of a process.
 func ReadStat(procDir string, pid int) (procfs.ProcStat, error) {
-	process, err := find(procDir, pid)
+	process, err := findProcess(procDir, pid)
 	if err != nil {
 		return procfs.ProcStat{}, err
 	}
@@ -68,7 +68,7 @@ func ReadStat(procDir string, pid int) (procfs.ProcStat, error) {
 
 // ReadStatus returns the file status of a process.
 func ReadStatus(procDir string, pid int) (procfs.ProcStatus, error) {
-	process, err := find(procDir, pid)
+	process, err := findProcess(procDir, pid)
 	if err != nil {
 		return procfs.ProcStatus{}, err
 	}

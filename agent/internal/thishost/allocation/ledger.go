@@ -79,7 +79,7 @@ func Open(j journalmap.Journal) (*Ledger, error) {
 
 // Save writes what has changed.
 func (l *Ledger) Save() error {
-	err := errors.Join(l.guests.Flush(), l.peaks.save())
+	err := errors.Join(l.guests.Flush(), l.peaks.flushDays())
 	if err != nil {
 		return fmt.Errorf("save which guests headroom has migrated: %w", err)
 	}

@@ -32,7 +32,7 @@ func openPeaks(j journalmap.Journal) (peaks, error) {
 	return peaks{renewable: renewable, inherited: inherited}, errors.Join(errRenewable, errInherited)
 }
 
-func (p peaks) save() error { return errors.Join(p.renewable.Flush(), p.inherited.Flush()) }
+func (p peaks) flushDays() error { return errors.Join(p.renewable.Flush(), p.inherited.Flush()) }
 
 func findMost(byDay map[day]planner.MiB) (most planner.MiB) {
 	for _, memory := range byDay {
