@@ -14,14 +14,20 @@ import (
 // Links are the network interfaces of a host.
 type Links []netlink.Link
 
-// ReadLinks asks the kernel for them.
-func ReadLinks() (links Links, err error) {
+// retryDump asks the kernel again if a list has changed while it was read, as when a VM starts.
+func retryDump[List any](dump func() (List, error)) (list List, err error) {
 	const tries = 5
 	for range tries {
-		if links, err = dumpLinks(); !errors.Is(err, netlink.ErrDumpInterrupted) { // a VM has started meanwhile
+		if list, err = dump(); !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break
 		}
 	}
+	return list, err
+}
+
+// ReadLinks asks the kernel for them.
+func ReadLinks() (Links, error) {
+	links, err := retryDump(dumpLinks)
 	if err != nil {
 		return nil, fmt.Errorf("list the network interfaces: %w", err)
 	}

@@ -1,7 +1,6 @@
 package safety
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -78,11 +77,7 @@ type VLANFilters map[int]VLANs
 
 // ReadVLANFilters asks the kernel for them.
 func ReadVLANFilters() (VLANFilters, error) {
-	const tries = 5
-	ports, err := netlink.BridgeVlanList()
-	for try := 1; try < tries && errors.Is(err, netlink.ErrDumpInterrupted); try++ { // a VM has started meanwhile
-		ports, err = netlink.BridgeVlanList()
-	}
+	ports, err := retryDump(netlink.BridgeVlanList)
 	if err != nil {
 		return nil, fmt.Errorf("list the VLANs of the bridges: %w", err)
 	}
