@@ -247,7 +247,7 @@ func (p *packing) listMigrations(isWanted func(*unit) bool) (migrations []Move, 
 		for _, n := range u.needs {
 			migration.VM, migration.Name = n.VM, n.Name
 			migration.IsContainer = n.Method == planner.MethodRestart
-			migration.IsOff = n.UsualMemory > 0
+			migration.IsOff = isOff(n)
 			migrations = append(migrations, migration)
 		}
 	}
