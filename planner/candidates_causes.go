@@ -174,7 +174,7 @@ func (r *Round) groupVMs() (groups [][]int) {
 	vms := r.h.VMs
 	done, bound := make([]bool, len(vms)), false
 	for i := range vms {
-		done[i] = slices.Contains(r.h.Outgoing, vms[i].ID) || r.h.isArriving(vms[i].ID)
+		done[i] = slices.Contains(r.h.Outgoing, vms[i].ID) || r.h.IsArriving(vms[i].ID)
 		bound = bound || len(vms[i].listNamed(rulekind.Require)) > 0 && !r.h.Draining
 	}
 	for i := range vms {

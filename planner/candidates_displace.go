@@ -107,7 +107,7 @@ func (r *Round) assignDisplacements(all []candidate) {
 		}
 		left := r.h.sumMemoryFor(need)
 		lacks := need.Memory - left.findFree()
-		if r.h.indexOfVM(need.VM) >= 0 || r.h.isArriving(need.VM) || lacks > 0 && left.unneeded < left.unallocated {
+		if r.h.indexOfVM(need.VM) >= 0 || r.h.IsArriving(need.VM) || lacks > 0 && left.unneeded < left.unallocated {
 			continue
 		}
 		if lacks <= 0 {

@@ -29,7 +29,7 @@ func (vm *VM) findLastingCPU() Cores {
 func (h *Host) findIdleCores(share Cores) Cores {
 	idle := share * h.usableCapacity().CPU
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
+		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
 			idle -= vm.findLastingCPU()
 		}
 	}

@@ -36,7 +36,7 @@ func (h Host) MeasureLoad(now time.Time, latest map[VMID]Amounts) (loads []Prese
 
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		hasGuests = hasGuests || !h.isArriving(vm.ID)
+		hasGuests = hasGuests || !h.IsArriving(vm.ID)
 		demand := vm.newPresentDemand(latest[vm.ID])
 		for r := range units.Resources {
 			isKnown[r] = isKnown[r] || len(demand[r].Ahead) > 0

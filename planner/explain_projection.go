@@ -90,7 +90,7 @@ func (p *projector) addAllVMs() {
 		}
 
 		p.demands = append(p.demands, counted)
-		if !p.host.isArriving(vm.ID) {
+		if !p.host.IsArriving(vm.ID) {
 			p.sum.AddDemand(counted, 1)
 		}
 	}

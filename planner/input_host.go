@@ -38,9 +38,9 @@ func summariseMissing(missing []string) string {
 	return missing[0]
 }
 
-// isArriving says whether the VM still arrives. It then counts with its Need, not with
+// IsArriving says whether the VM still arrives. It then counts with its Need, not with
 // its own samples.
-func (h *Host) isArriving(id VMID) bool {
+func (h *Host) IsArriving(id VMID) bool {
 	for i := range h.Incoming {
 		if h.Incoming[i].Need.VM == id {
 			return true
@@ -159,7 +159,7 @@ func (h Host) WithAssumedDemand() Host {
 	var usual *usualDemand
 	for i := range h.VMs {
 		why := h.VMs[i].whyAssumed(limits)
-		if why == "" || h.isArriving(h.VMs[i].ID) {
+		if why == "" || h.IsArriving(h.VMs[i].ID) {
 			continue
 		}
 		if usual == nil {
@@ -242,7 +242,7 @@ type usualDemand [units.Resources]quantileSum
 func (h *Host) usualDemand() (u usualDemand) {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		if h.isArriving(vm.ID) || vm.IsContainer() || vm.whyUnmeasured() != "" {
+		if h.IsArriving(vm.ID) || vm.IsContainer() || vm.whyUnmeasured() != "" {
 			continue
 		}
 		u[units.CPU].add(&vm.CPU.Peak, float64(vm.VCPUs))

@@ -256,7 +256,7 @@ func (h *Host) pinningRefusals(need *Need) []Refusal {
 		}
 	}
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) {
+		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) {
 			addPinned(vm.Placement.CPUs, vm.cpuDemand())
 		}
 	}

@@ -59,7 +59,7 @@ func (vm *VM) findOlderLoad(migrating Priority) *longterm.Load {
 // listOlderLoads returns those of all guests that stay or come, but for some VMs.
 func (h *Host) listOlderLoads(migrating Priority, without []*VM) (loads []*longterm.Load) {
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) && !slices.Contains(without, vm) {
+		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) && !slices.Contains(without, vm) {
 			loads = append(loads, vm.findOlderLoad(migrating))
 		}
 	}

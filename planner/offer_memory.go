@@ -84,7 +84,7 @@ func (h *Host) sumMemory(pageKiB int) (left memoryLedger) {
 	}
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		if vm.HugePageKiB == pageKiB && !h.isArriving(vm.ID) {
+		if vm.HugePageKiB == pageKiB && !h.IsArriving(vm.ID) {
 			addGuest(vm.Memory, h.findMemoryNeed(vm), vm.HasJustArrived)
 		}
 	}
@@ -130,7 +130,7 @@ func (h *Host) freeMemoryFor(need *Need) MiB { return h.sumMemoryFor(need).findF
 func (h *Host) sumIdleNeeds() (sum MiB) {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		if vm.hasProvenUse() && vm.Mem.Ready && !vm.HasJustArrived && !h.isArriving(vm.ID) {
+		if vm.hasProvenUse() && vm.Mem.Ready && !vm.HasJustArrived && !h.IsArriving(vm.ID) {
 			soon := max(vm.UsedMemory(), MiB(finiteOrZero(p90(vm.Mem.Peak))))
 			sum += max(0, vm.NeededMemory()-soon)
 		}

@@ -92,7 +92,7 @@ func (h *Host) sumGrowth() *longterm.Growth {
 	growth := &longterm.Growth{}
 	growth.AddOff(h.OffGuests)
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
+		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
 			growth.AddRunning(vm.UsualHours, float64(ordinaryMemory(vm.Memory, vm.HugePageKiB)))
 		}
 	}

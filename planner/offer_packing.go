@@ -20,7 +20,7 @@ func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) 
 	vms = make([]*risk.Demand, len(h.VMs))
 	for i := range h.VMs {
 		vm := &h.VMs[i]
-		if h.isArriving(vm.ID) {
+		if h.IsArriving(vm.ID) {
 			continue
 		}
 		vms[i] = new(vm.scenarios(now, 0))
@@ -50,7 +50,7 @@ func (h *Host) FreeOvercommittedMemory(Policy) (unallocated, unoccupied MiB) {
 
 // HasOrGets says whether a VM is on the host, or has a lease there.
 func (h *Host) HasOrGets(vm VMID) bool {
-	return h.indexOfVM(vm) >= 0 || h.isArriving(vm) || slices.ContainsFunc(h.Leases, func(l Lease) bool { return l.Need.VM == vm })
+	return h.indexOfVM(vm) >= 0 || h.IsArriving(vm) || slices.ContainsFunc(h.Leases, func(l Lease) bool { return l.Need.VM == vm })
 }
 
 // CrowdingPrice is what speaks against a host of which a share is in use. No scenario has a surge that never

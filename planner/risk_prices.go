@@ -50,7 +50,7 @@ func (h *Host) Use() HostUse {
 	usable, used := h.usableCapacity(), Capacity{}
 	var needed MiB
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
+		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
 			used = used.plus(vm.usualUse())
 			needed += ordinaryMemory(vm.NeededMemory(), vm.HugePageKiB)
 		}

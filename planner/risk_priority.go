@@ -165,7 +165,7 @@ func (s *cpuSharing) addVMs() {
 		vm := &s.h.VMs[i]
 		vm.counted = nil
 		switch {
-		case s.h.isArriving(vm.ID):
+		case s.h.IsArriving(vm.ID):
 		case vm.hasLowPriority():
 			s.vms = append(s.vms, vm)
 		case !vm.causesNoMigrations():

@@ -152,7 +152,7 @@ func (h *Host) sumLoads(g timeGrid) resourceLoads {
 	s := newResourceLoads(g, h.limits())
 	var space [units.Resources]Demand
 	for i := range h.VMs {
-		if vm := &h.VMs[i]; !h.isArriving(vm.ID) {
+		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) {
 			s.addSigned(vm.demandsIn(&space), 1)
 		}
 	}
@@ -166,7 +166,7 @@ func (h *Host) resourceLoadsAfterMigrations() resourceLoads {
 	for i := range h.VMs {
 		vm := &h.VMs[i]
 		leaves := slices.Contains(h.Outgoing, vm.ID)
-		if !leaves && !vm.causesNoMigrations() || h.isArriving(vm.ID) {
+		if !leaves && !vm.causesNoMigrations() || h.IsArriving(vm.ID) {
 			continue
 		}
 		d := vm.demands()

@@ -218,7 +218,7 @@ func (h *Host) riskHost(now time.Time, demandOf func(i int) *risk.Demand) risk.H
 func (h *Host) sumVMs(demandOf func(i int) *risk.Demand) risk.Host {
 	out := h.emptyRiskHost()
 	for i := range h.VMs {
-		if d := demandOf(i); d != nil && !h.isArriving(h.VMs[i].ID) {
+		if d := demandOf(i); d != nil && !h.IsArriving(h.VMs[i].ID) {
 			addLimited(&out, h.VMs[i].localScenarios(*d))
 		}
 	}

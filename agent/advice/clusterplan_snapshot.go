@@ -56,7 +56,7 @@ func settleMigrations(h planner.Host) planner.Host {
 	h.VMs = slices.DeleteFunc(slices.Clone(h.VMs), func(vm planner.VM) bool { return slices.Contains(h.Outgoing, vm.ID) })
 	h.Incoming = slices.Clone(h.Incoming)
 	for _, lease := range h.Leases {
-		if !isIncoming(&h, lease.Need.VM) {
+		if !h.IsArriving(lease.Need.VM) {
 			h.Incoming = append(h.Incoming, planner.Incoming{Need: lease.Need})
 		}
 	}
@@ -66,10 +66,6 @@ func settleMigrations(h planner.Host) planner.Host {
 	h.Outgoing, h.Leases, h.UnmetNeeds = nil, nil, nil
 	h.Drain = planner.DrainOrder{}
 	return h
-}
-
-func isIncoming(h *planner.Host, vm planner.VMID) bool {
-	return slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == vm })
 }
 
 // AskForCapacity returns the unmet need with which the host would ask another one to free capacity for a VM. It returns

@@ -115,7 +115,7 @@ func describeLoad(h *planner.Host) api.PlannedLoad {
 	}
 	var demand planner.Cores
 	for i := range h.VMs {
-		if !isIncoming(h, h.VMs[i].ID) {
+		if !h.IsArriving(h.VMs[i].ID) {
 			demand += h.VMs[i].NowCPU
 		}
 	}

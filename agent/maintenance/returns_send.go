@@ -208,7 +208,7 @@ func (s *Returner) checkProgress(h *planner.Host, id planner.VMID) (answer retur
 	isOpen := wasTried && !tried.isReported
 	last, _ := s.opts.Migrations.LatestOutgoing(string(id))
 	isListed := state.FindVM(h, id) != nil
-	isArriving := slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id })
+	isArriving := h.IsArriving(id)
 	switch {
 	case isArriving, !isListed && h.HasOrGets(id):
 		return returnAnswer{State: api.ReturnWaits, Reason: "it is still arriving at " + h.Name}, true

@@ -90,10 +90,16 @@ func listCPUSteps(d *risk.Demand) *risk.Steps {
 	return risk.NewSteps(new(d[units.CPU].Transformed(fillSeries)), 0)
 }
 
+func (u *unit) needsCorrection() bool { return slices.ContainsFunc(u.needs, isCorrected) }
+
+func (h *host) needsCorrection() bool {
+	return h.Sharing.Uncounted != nil || slices.ContainsFunc(h.added, isCorrected)
+}
+
 // onHost returns the unit with a correction of its CPU demand: for what all VMs with low priority would keep from their
 // neighbours on a host, beyond what they count for so far.
 func (u *unit) onHost(h *host) *unit {
-	if h.Sharing.Uncounted == nil && !slices.ContainsFunc(h.added, isCorrected) && !slices.ContainsFunc(u.needs, isCorrected) {
+	if !h.needsCorrection() && !u.needsCorrection() {
 		return u
 	}
 

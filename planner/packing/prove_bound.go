@@ -63,8 +63,5 @@ func (p *packing) lacksCPU(placed []*unit) bool {
 
 // hasLowPriority reports whether the demand of a unit can depend on its host: see unit.onHost.
 func (p *packing) hasLowPriority(placed []*unit) bool {
-	hostHas := func(h *host) bool { return h.Sharing.Uncounted != nil || slices.ContainsFunc(h.added, isCorrected) }
-	unitHas := func(u *unit) bool { return slices.ContainsFunc(u.needs, isCorrected) }
-
-	return slices.ContainsFunc(p.hosts, hostHas) || slices.ContainsFunc(placed, unitHas)
+	return slices.ContainsFunc(p.hosts, (*host).needsCorrection) || slices.ContainsFunc(placed, (*unit).needsCorrection)
 }
