@@ -24,15 +24,17 @@ var (
 type result struct {
 	Pair   *pairResult  `json:",omitempty"`
 	Hosts  []hostResult `json:",omitempty"`
-	Memory *memory      `json:"footprint,omitempty"`
+	Memory []memory     `json:",omitempty"` // the smaller host first
 }
 
 // memory is the part of bench-lifecycle's footprint that is shown here.
 type memory struct {
-	VMs         int
-	LiveHeapMiB float64 `json:"live_heap_mib"`
-	PeakRSSMiB  float64 `json:"peak_rss_mib"`
-	CPUPercent  float64 `json:"cpu_percent"`
+	VMs          int
+	LiveHeapMiB  float64 `json:"live_heap_mib"`
+	PeakRSSMiB   float64 `json:"peak_rss_mib"`
+	CPUPercent   float64 `json:"cpu_percent"`
+	DiskMB       float64 `json:"disk_mb"`
+	WrittenGBDay float64 `json:"written_gb_day"`
 }
 
 var (
@@ -95,11 +97,20 @@ func measurePart(ctx context.Context, part string) (measured result, err error) 
 	return measured, err
 }
 
-func measureMemory(ctx context.Context) (result, error) {
-	measured := result{Memory: &memory{VMs: *largeHostVMs}}
-	output, err := runProgram(ctx, "go", "run", "./tests/safety/lifecycle", "-footprint", strconv.Itoa(*largeHostVMs))
-	if err != nil {
-		return measured, err
+// measureMemory measures two sizes, which show what a further VM costs.
+func measureMemory(ctx context.Context) (measured result, err error) {
+	for _, vms := range []int{*largeHostVMs, 3 * *largeHostVMs} {
+		output, err := runProgram(ctx, "go", "run", "./tests/safety/lifecycle", "-footprint", strconv.Itoa(vms))
+		if err != nil {
+			return measured, err
+		}
+
+		var printed struct{ Footprint memory }
+		if err := json.Unmarshal(output, &printed); err != nil {
+			return measured, err
+		}
+		printed.Footprint.VMs = vms
+		measured.Memory = append(measured.Memory, printed.Footprint)
 	}
-	return measured, json.Unmarshal(output, &measured)
+	return measured, nil
 }

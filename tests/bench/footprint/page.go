@@ -19,7 +19,8 @@ const (
 		"Guests with heavy I/O are read more often, and are not measured here."
 	memoryText = "One agent on a simulated hypervisor restarts with 90 days of history in its real database, answers a report on them, " +
 		"trains its forecasters and runs for an hour of virtual time. The live heap is measured when the history's open chunks are largest. " +
-		"All figures include the simulation, and the CPU time includes the start."
+		"All figures include the simulation, and the CPU time includes the start. " +
+		"The writes include a compaction of the database, as if it were due every hour."
 )
 
 // figures are those of the largest host, except for IdleCPURatio and AnonymousMemoryRatio.
@@ -59,12 +60,18 @@ func showResults(page *report.Page, byPart map[string]*result) (f figures) {
 	}
 
 	if heap != nil {
-		used := heap.Memory
-		f.LiveHeapMiB = round(used.LiveHeapMiB)
-		const table = "| VMs | live heap, MiB | peak RSS, MiB | CPU |\n| --: | --: | --: | --: |\n| %d | %.0f | %.0f | %.1f |\n"
-		page.ShowSection("With history", memoryText, fmt.Sprintf(table, used.VMs, used.LiveHeapMiB, used.PeakRSSMiB, used.CPUPercent))
+		f.LiveHeapMiB = round(heap.Memory[0].LiveHeapMiB)
+		page.ShowSection("With history", memoryText, formatMemory(heap.Memory))
 	}
 	return f
+}
+
+func formatMemory(hosts []memory) string {
+	table := "| VMs | live heap, MiB | peak RSS, MiB | CPU | on disk, MB | written, GB a day |\n| --: | --: | --: | --: | --: | --: |\n"
+	for _, h := range hosts {
+		table += fmt.Sprintf("| %d | %.0f | %.0f | %.1f | %.0f | %.1f |\n", h.VMs, h.LiveHeapMiB, h.PeakRSSMiB, h.CPUPercent, h.DiskMB, h.WrittenGBDay)
+	}
+	return table
 }
 
 func (s *series) findMean() (mean usage) {
