@@ -81,7 +81,7 @@ func (c *cluster) prepareAgents(ctx context.Context) (string, error) {
 	if err := awaitReady(ctx, c.Hosts); err != nil {
 		return "", err
 	}
-	return c.IssueOperator(mesh.Operator{Name: "you", Expires: time.Now().Add(30 * units.Day)})
+	return c.IssueOperator(mesh.Operator{Name: "demo", Expires: time.Now().Add(30 * units.Day)})
 }
 
 func (c *cluster) formatGreeting(o Options, credentials string) string {

@@ -211,7 +211,7 @@ func calmUntil(v *api.Overview, now time.Time) string {
 	if d := end.Sub(now); d < 10*time.Minute {
 		return fmt.Sprintf("for the next %.0f s", d.Round(10*time.Second).Seconds())
 	}
-	return "until " + Clock(end, now)
+	return "through " + Clock(end, now)
 }
 
 // Peak returns the highest demand that a host's VMs are forecast to have in the next minutes (P90), or nil.

@@ -29,7 +29,7 @@ func TestNotesOfHosts(t *testing.T) {
 		{Moving, "receives web now", "[receives web now (from hv1)]"},
 		{Noted, "draining", "[draining waits for approval (to move mail to hv1) planning suspended (no samples)]"},
 		{Unreachable, "unreachable", "[unreachable (timed out)]"},
-		{Calm, "OK until Thu 12:00", "[]"},
+		{Calm, "OK through Thu 12:00", "[]"},
 	} {
 		if h := hosts[i]; h.Concern != want.concern || h.StateText != want.state || fmt.Sprint(h.Notes) != want.notes {
 			t.Errorf("%s: %d, %q, %v; want %+v", h.Name, h.Concern, h.StateText, h.Notes, want)
