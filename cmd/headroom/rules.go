@@ -25,8 +25,8 @@ type rulesCmd struct {
 // describeRuleKinds returns the help of `rules add`.
 func describeRuleKinds() string {
 	text := `Add rules to a running VM of this host. They replace rules of the same kind about the
-same VM or host, and are written to the VM's libvirt metadata or Incus configuration.
-On Proxmox VE the command changes nothing, and prints the tag that you have to set.
+same VM or host, and are stored with the VM. Where rules are tags, the command changes
+nothing, and prints the tag that you have to set.
 
 `
 	for _, kind := range rulekind.Table {
