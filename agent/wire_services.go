@@ -281,6 +281,7 @@ func (a *Agent) connectParts(self peers.Self, checker *health.Checker) {
 		ListStorage:          a.describeStorage,
 		ListLeftOff:          a.failures.ListLeftOff,
 		FindDeliveryProblems: a.notifier.FindProblems,
+		ReachesAPeer:         a.health.ReachesAPeer,
 		LacksSerfKey:         a.opts.Config.Serf.Listen != "" && a.opts.SerfKey == "",
 	})
 }

@@ -75,6 +75,8 @@ type CheckerOptions struct {
 	ListLeftOff func() []string
 	// FindDeliveryProblems returns those of the notifications.
 	FindDeliveryProblems func() []Problem
+	// ReachesAPeer is Monitor.ReachesAPeer.
+	ReachesAPeer func() bool
 	// LacksSerfKey is true if serf.listen is set without a key.
 	LacksSerfKey bool
 }

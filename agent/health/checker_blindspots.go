@@ -103,7 +103,7 @@ func (c *Checker) findSuspendedPlanning(now *state.Snapshot) (found findings) {
 	unstableFor := c.membership.measureInstability(host.View.Stable, c.opts.Hosts.List())
 	host.Paused = ""
 	host.View.Stable = unstableFor < unstableDoubtTime
-	if len(c.opts.Hosts.ListLivePeers()) == 0 { // only an answer of a peer lowers the score
+	if !c.opts.ReachesAPeer() { // only an answer of a peer lowers the score
 		host.HealthScore = 0
 	}
 

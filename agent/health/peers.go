@@ -186,6 +186,14 @@ func (m *Monitor) listLivePeers() []cluster.Host {
 	return peers
 }
 
+// ReachesAPeer reports whether there is a live peer to which the last check has not failed to connect.
+func (m *Monitor) ReachesAPeer() bool {
+	return slices.ContainsFunc(m.opts.Hosts.ListLivePeers(), func(peer cluster.Host) bool {
+		_, hasFailed := m.latest.Load().findFailure(peer.ID)
+		return !hasFailed
+	})
+}
+
 // chooseFewPeers returns the likely reporters, the peers that failed last time, and one more in turn. So each
 // connection is tested, and only the reporter's calls grow with the cluster.
 func (m *Monitor) chooseFewPeers(peers []cluster.Host) []cluster.Host {

@@ -10,6 +10,7 @@ import (
 	"headroom/agent"
 	"headroom/agent/api"
 	"headroom/internal/verdict"
+	"headroom/mesh"
 	"headroom/mesh/meshtest"
 	"headroom/tests/testutil/require"
 )
@@ -82,6 +83,29 @@ func TestNoVerdictIsOKAfterFiveBlindMinutes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The health score also rises while no peer accepts an agent, as after its revocation.
+func TestAgentThatReachesNoPeerIsNotCalledSlow(t *testing.T) {
+	Run(t, "auto", func(s *Site) {
+		_, hv2 := s.addThreeCalmHosts()
+		hv2.EditOptions = func(o *agent.Options) { o.Mesh = overburdenedNode{hv2.node} }
+		hv2.StopAgent()
+		hv2.StartAgent()
+
+		s.network.Intercept(func(_ context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
+			if call.From == hv2.node.Self() {
+				return nil, mesh.ErrCertificateRefused
+			}
+			return deliver()
+		})
+		time.Sleep(5 * time.Minute)
+
+		codes := hv2.listProblemCodes()
+		if !slices.Contains(codes, "connection_failed") || slices.Contains(codes, "planning_suspended") {
+			s.T.Errorf("health lists %v", codes)
+		}
+	})
 }
 
 // A client of release 0.8.0 stops at each warning that begins during its run.
