@@ -61,7 +61,7 @@ return, where necessary. It never exceeds a memory limit or skips a safety check
 With --dry-run nothing moves: it shows the plan, how long it takes and what it costs. The
 exit code is 5 if the host would not be empty. With --at the drain starts automatically,
 early enough for the host to be empty by then, and raises an alarm if it is not. Other hosts
-treat it as unavailable for the duration of --for, but the drain lasts until you end it.
+expect it back after --for, and not at all without that flag. The drain lasts until you end it.
 
 With --wait the command returns when the host is empty, or with exit code 5 if a VM is lost,
 or after --timeout. Unless you give that flag, only time without progress counts.
