@@ -41,16 +41,18 @@ type overburdenedNode struct{ *meshtest.Node }
 
 func (overburdenedNode) HealthScore() int { return 3 }
 
+func (h *Host) restartOverburdened() {
+	h.EditOptions = func(o *agent.Options) { o.Mesh = overburdenedNode{h.node} }
+	h.StopAgent()
+	h.StartAgent()
+}
+
 func TestNoVerdictIsOKAfterFiveBlindMinutes(t *testing.T) {
 	for code, cause := range map[string]func(*Site, *Host){
-		"guests_unmeasured": func(s *Site, _ *Host) { s.World.SetHung("vm2", true) },
-		"host_degraded":     func(s *Site, h *Host) { s.World.SetDown(h.Name, true) },
-		"host_unreachable":  func(_ *Site, h *Host) { h.KillAgent() },
-		"planning_suspended": func(_ *Site, h *Host) {
-			h.EditOptions = func(o *agent.Options) { o.Mesh = overburdenedNode{h.node} }
-			h.StopAgent()
-			h.StartAgent()
-		},
+		"guests_unmeasured":  func(s *Site, _ *Host) { s.World.SetHung("vm2", true) },
+		"host_degraded":      func(s *Site, h *Host) { s.World.SetDown(h.Name, true) },
+		"host_unreachable":   func(_ *Site, h *Host) { h.KillAgent() },
+		"planning_suspended": func(_ *Site, h *Host) { h.restartOverburdened() },
 		"host_late": func(s *Site, h *Host) {
 			s.network.Intercept(func(ctx context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
 				if call.To != h.node.Self() {
@@ -89,9 +91,7 @@ func TestNoVerdictIsOKAfterFiveBlindMinutes(t *testing.T) {
 func TestAgentThatReachesNoPeerIsNotCalledSlow(t *testing.T) {
 	Run(t, "auto", func(s *Site) {
 		_, hv2 := s.addThreeCalmHosts()
-		hv2.EditOptions = func(o *agent.Options) { o.Mesh = overburdenedNode{hv2.node} }
-		hv2.StopAgent()
-		hv2.StartAgent()
+		hv2.restartOverburdened()
 
 		s.network.Intercept(func(_ context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
 			if call.From == hv2.node.Self() {
