@@ -17,7 +17,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/clitest"
-	"headroom/cmd/headroom/series"
 	"headroom/tests/integration/monitoring"
 	"headroom/tests/testutil/require"
 )
@@ -41,6 +40,7 @@ func startExporterPrometheus(t *testing.T, end time.Time) string {
 	counter(`libvirt_domain_info_cpu_time_seconds_total{domain="calm",job="backup"}`, 6*time.Hour, 0, false)
 	counter(`libvirt_domain_info_cpu_time_seconds_total{domain="backup",job="calm"}`, 6*time.Hour, 0, true)
 	counter(`libvirt_domain_info_cpu_time_seconds_total{domain="calm",job="twice",instance="10.0.0.1:9177"}`, 6*time.Hour, 0, false)
+	writeNamesakes(&text, end)
 	text.WriteString("# TYPE container_cpu_usage_seconds counter\n")
 	scope := func(id int, name, below string) string {
 		return fmt.Sprintf(`container_cpu_usage_seconds_total{id="/machine.slice/machine-qemu\\x2d%d\\x2d%s.scope%s"}`, id, name, below)
@@ -67,12 +67,31 @@ func startExporterPrometheus(t *testing.T, end time.Time) string {
 	return server.URL
 }
 
-// writeManagersMetrics writes an hour of what Incus and the exporter for Proxmox VE would have said of VMs that use
-// 0.3 of their two cores. The exporter asks two nodes.
+// writeNamesakes writes six hours of two VMs that are both called "twin", and of one that keeps migrating between their hosts.
+func writeNamesakes(text *strings.Builder, end time.Time) {
+	const metric = "libvirt_domain_info_cpu_time_seconds_total"
+
+	for i, host := range []string{"hv1", "hv2"} {
+		for minute := range 360 {
+			at := end.Add(time.Duration(minute-359) * time.Minute).Unix()
+			fmt.Fprintf(text, "%s{domain=\"twin\",job=\"twice\",instance=%q} %d %d\n", metric, host, minute*(6+30*i), at)
+		}
+
+		for minute := range 360 {
+			at := end.Add(time.Duration(minute-359) * time.Minute).Unix()
+			if isHere := (minute+30*i)%60 < 40; isHere {
+				fmt.Fprintf(text, "%s{domain=\"nomad\",job=\"twice\",instance=%q} %d %d\n", metric, host, minute*18, at)
+			}
+		}
+	}
+}
+
+// writeManagersMetrics writes six hours of what Incus and the exporter for Proxmox VE would have said of VMs that use
+// 0.3 of their two cores. The exporter asks two nodes. Two further VMs on one node are both called "twin".
 func writeManagersMetrics(text *strings.Builder, end time.Time) {
 	write := func(name string, value, perSecond float64) {
-		for ago := time.Hour; ago >= 0; ago -= time.Minute {
-			fmt.Fprintf(text, "%s %g %d\n", name, value+perSecond*(time.Hour-ago).Seconds(), end.Add(-ago).Unix())
+		for ago := 6 * time.Hour; ago >= 0; ago -= time.Minute {
+			fmt.Fprintf(text, "%s %g %d\n", name, value+perSecond*(6*time.Hour-ago).Seconds(), end.Add(-ago).Unix())
 		}
 	}
 	text.WriteString("# TYPE incus_cpu_seconds counter\n")
@@ -86,6 +105,11 @@ func writeManagersMetrics(text *strings.Builder, end time.Time) {
 	for metric, value := range map[string]float64{"pve_cpu_usage_ratio{": 0.15, "pve_cpu_usage_limit{": 2, `pve_guest_info{name="tree",node="pve1",`: 1} {
 		for _, asked := range []string{"pve1", "pve2"} {
 			write(fmt.Sprintf(`%sid="qemu/100",instance=%q}`, metric, asked), value, 0)
+		}
+
+		for vmid, factor := range map[int]float64{101: 1, 102: 2} {
+			twin := strings.Replace(metric, "tree", "twin", 1)
+			write(fmt.Sprintf(`%sid="qemu/%d",instance="pve1"}`, twin, vmid), factor*value, 0)
 		}
 	}
 }
@@ -120,24 +144,25 @@ func TestImportFromRealMetrics(t *testing.T) {
 	}))
 	defer partial.Close()
 	var vms []api.VM
-	for _, name := range []string{"backup", "calm", "db_1", "restarted", "tree"} {
+	for _, name := range []string{"backup", "calm", "db_1", "nomad", "restarted", "tree", "twin"} {
 		vms = append(vms, api.VM{ID: "id-" + name, Name: name, VCPUs: 1})
 	}
-	const ofLibvirt, ofCAdvisor = "[backup=0.30 calm=0.30]", "[db_1=0.30 restarted=0.30 tree=0.30]"
+	const ofLibvirt, ofCAdvisor = "[backup=0.30 calm=0.30 nomad=0.30]", "[db_1=0.30 restarted=0.30 tree=0.30]"
 	for _, c := range []struct {
 		args []string
 		want string
 	}{
 		{[]string{address}, ofLibvirt},
+		{[]string{address}, "twin is left out where several VMs have that name: instance hv1, hv2"},
 		{[]string{address}, "Out-of-range values for backup skipped: 3"},
 		{[]string{strings.TrimPrefix(address, "http://"), "--since", "168h1m"}, ofLibvirt},
-		{[]string{address, "--since", "1d", "--query", `rate(libvirt_domain_info_cpu_time_seconds_total{job!="twice"}[5m])`}, ofLibvirt},
+		{[]string{address, "--since", "1d", "--query", `rate(libvirt_domain_info_cpu_time_seconds_total{job!="twice"}[5m])`}, "[backup=0.30 calm=0.30]"},
 		{[]string{address, "--query", "rate(libvirt_domain_info_cpu_time_seconds_total[5m])"}, "if it is scraped twice, use max by (domain)"},
-		{[]string{address, "--query", series.CAdvisorQuery}, ofCAdvisor},
 		{[]string{address, "--query", `rate(container_cpu_usage_seconds_total{job!="twice"}[5m])`}, ofCAdvisor},
 		{[]string{address, "--query", "cadvisor"}, ofCAdvisor},
 		{[]string{address, "--query", "incus"}, "[calm=0.30 db_1=0.30]"},
 		{[]string{address, "--query", "proxmox"}, "[tree=0.30]"},
+		{[]string{address, "--query", "proxmox"}, "twin is left out where several VMs have that name: id qemu/101, qemu/102"},
 		{[]string{address, "--query", "vector(1)"}, "choose one with --vm-column"},
 		{[]string{address + "/graph"}, "the base URL of Prometheus"},
 		{[]string{partial.URL}, "may be incomplete: a store is down"},

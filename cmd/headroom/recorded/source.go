@@ -133,7 +133,7 @@ func (s *demandSource) addFlags(f *pflag.FlagSet) {
 	addTableFlags(f, &s.table)
 	f.StringVar(&s.table.HostColumn, "host-column", "", "`name` or number of the column with each VM's host, or name of that label")
 	f.StringVar(&s.prometheus.URL, "prometheus", "", "`URL` of a Prometheus server")
-	f.StringVar(&s.prometheus.Query, "query", series.LibvirtQuery,
+	f.StringVar(&s.prometheus.Query, "query", "libvirt",
 		"`expression` that returns one series per VM, or a preset: libvirt, cadvisor, incus or proxmox")
 	f.StringVar(&s.prometheus.TokenFile, "prometheus-token-file", "", "`file` with a bearer token for Prometheus")
 	f.StringVar(&s.prometheus.CAFile, "prometheus-ca", "", "`file` with the CA that signed Prometheus' certificate")

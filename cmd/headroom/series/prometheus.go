@@ -24,24 +24,6 @@ import (
 	"headroom/internal/fileio"
 )
 
-// Queries that give the CPU use of each VM in cores. Two jobs or two replicas of Prometheus may scrape the same
-// counter, so they add up only what differs in the exporter's own labels.
-const (
-	// LibvirtQuery suits the common exporters for libvirt.
-	LibvirtQuery = "max by (domain) (rate(libvirt_domain_info_cpu_time_seconds_total[5m]))"
-	// CAdvisorQuery takes the cgroup of each VM, and not those below it.
-	CAdvisorQuery = `sum by (id) (max by (id, cpu) (rate(container_cpu_usage_seconds_total{id=~".*machine-qemu.*scope"}[5m])))`
-	// incusQuery suits the metrics of Incus, which count idle time too.
-	incusQuery = `sum by (project, name) (max by (project, name, cpu, mode) ` +
-		`(rate(incus_cpu_seconds_total{type="virtual-machine",mode!~"idle|iowait|steal"}[5m])))`
-	// proxmoxQuery suits prometheus-pve-exporter. Each node that it asks reports all VMs.
-	proxmoxQuery = `max by (name, node) (avg_over_time(pve_cpu_usage_ratio{id=~"qemu/.*"}[5m]) * pve_cpu_usage_limit` +
-		` * on (id, instance) group_left (name, node) pve_guest_info)`
-)
-
-// namedQueries may be given by their names.
-var namedQueries = map[string]string{"libvirt": LibvirtQuery, "cadvisor": CAdvisorQuery, "incus": incusQuery, "proxmox": proxmoxQuery}
-
 const (
 	// queryWindow is the time of one query, and maxAnswer bounds its answer: 4,000 VMs take 80 MB.
 	queryWindow  = 2 * 24 * time.Hour
@@ -70,10 +52,12 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 		return nil, err
 	}
 	defer transport.CloseIdleConnections()
-	p.Query = cmp.Or(namedQueries[strings.ToLower(p.Query)], p.Query)
-	if slices.Contains(slices.Collect(maps.Values(namedQueries)), p.Query) {
-		p.Unit = cmp.Or(p.Unit, OneCore)
+
+	preset, isPreset := presets[strings.ToLower(p.Query)]
+	if isPreset {
+		p.Query, p.Unit = preset.query, cmp.Or(p.Unit, OneCore)
 	}
+
 	var notes []string
 	addNote := func(note string) {
 		if len(notes) < 20 && !slices.Contains(notes, note) {
@@ -92,6 +76,9 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 		}
 		for _, w := range warnings {
 			addNote(fmt.Sprintf("Warning: the response from Prometheus may be incomplete: %.300s", w))
+		}
+		if isPreset {
+			answer = preset.mergeOrigins(answer, p.Label, addNote)
 		}
 		if err := p.readMatrix(answer, addNote, use); err != nil {
 			return nil, err
@@ -196,10 +183,7 @@ type vmSeries struct {
 func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use func(Value) error) error {
 	byName := map[string]*vmSeries{}
 	for _, s := range matrix {
-		labels := map[string]string{}
-		for name, value := range s.Metric {
-			labels[string(name)] = string(value)
-		}
+		labels := convertLabels(s.Metric)
 		name, label, ok := nameOfLabels(labels, p.Label)
 		if !ok {
 			return fmt.Errorf("no label of %.200s is recognised as a VM name: choose one with --vm-column", s.Metric.String())
@@ -251,6 +235,15 @@ func (vm *vmSeries) add(values []model.SamplePair) {
 		}
 		vm.values[v.Timestamp] += float64(v.Value)
 	}
+}
+
+func convertLabels(metric model.Metric) map[string]string {
+	labels := map[string]string{}
+	for name, value := range metric {
+		labels[string(name)] = string(value)
+	}
+
+	return labels
 }
 
 // vmLabels are the labels that exporters name VMs with. Earlier ones count first.
