@@ -48,6 +48,7 @@ const (
 	RuleBroken          Code = "rule_broken"
 	RuleUnmatched       Code = "rule_unmatched"
 	PoolHidden          Code = "pool_hidden"
+	PoolUnread          Code = "pool_unread"
 	DrainStuck          Code = "drain_stuck"
 	ApprovalWaiting     Code = "approval_waiting"
 	HostUnstable        Code = "host_unstable"
@@ -185,6 +186,8 @@ var kinds = map[Code]kind{
 		remedy: "if that guest was renamed, give the rule its new name; if it was deleted, remove the rule. See `headroom rules`"},
 	PoolHidden: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1,
 		remedy: "run `pveum role modify HeadroomRead --append 1 --privs Pool.Audit`, and look for NoAccess on the pool in `pveum acl list`"},
+	PoolUnread: {severity: api.SeverityInfo, beginDelay: 1, endDelay: 1,
+		remedy: "none if no pool's comment has a rule; otherwise run `pveum role modify HeadroomRead --append 1 --privs Pool.Audit`"},
 	DrainStuck: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1,
 		remedy: "run `headroom drain --dry-run` on {host}: it says why each guest stays"},
 	ApprovalWaiting: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 2,

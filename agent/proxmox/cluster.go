@@ -228,7 +228,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.DrainAdvice = c.ha.adviseDrain(c.node)
 	}
 	info.LostPrivileges = m.listLostPrivileges(ctx)
-	info.HiddenPools = c.listHiddenPools()
+	info.HiddenPools = m.describeHiddenPools(&c)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
 	}

@@ -33,8 +33,8 @@ type poolMember struct {
 	IsHidden bool `json:"hidden,omitempty"`
 }
 
-// poolRules reads the rules in the comments of resource pools. Without the privilege, the API does not even show
-// that a guest is in a pool. So the members are stored: a token that has never seen any needs no privilege.
+// poolRules reads the rules in the comments of resource pools. Without the privilege, the API does not show
+// which pool a guest is in. So the members are stored: a token that has never seen any needs no privilege.
 type poolRules struct {
 	comments managed.Cache[map[string]string] // by pool
 	// stored is nil until UseJournal.
@@ -189,6 +189,33 @@ func (m *Manager) mayReadPool(ctx context.Context, pool string) (bool, error) {
 	return mayRead, err
 }
 
+// hasUnreadPools finds the members of pools among a token's privileges. Those have a path for each of them, and
+// otherwise only for a guest with an ACL.
+func (m *Manager) hasUnreadPools(ctx context.Context, granted privileges) (bool, error) {
+	members := map[string]bool{}
+
+	for path, given := range granted {
+		if _, mayRead := given[poolPrivilege]; mayRead && strings.HasPrefix(path, "/pool") {
+			return false, nil
+		}
+
+		if strings.HasPrefix(path, "/vms/") {
+			members[path] = true
+		}
+	}
+
+	if len(members) == 0 {
+		return false, nil
+	}
+
+	entries, err := m.fetchACL(ctx)
+	for _, entry := range entries {
+		delete(members, entry.Path)
+	}
+
+	return len(members) > 0, err
+}
+
 // listPools returns the guest's own pool, and those of its parents that give it a rule.
 func (p poolMember) listPools() map[string]bool {
 	pools := map[string]bool{p.Pool: true}
@@ -226,7 +253,16 @@ func (c *cluster) applyPoolRules(dom *platform.Domain, g *guest, written map[str
 // poolOrigin joins a tag and its pool in the origin of a rule.
 const poolOrigin = " in the comment of pool "
 
-// listHiddenPools returns platform.HostInfo.HiddenPools.
+// describeHiddenPools returns platform.HostInfo.HiddenPools. One empty name stands for pools that were never read.
+func (m *Manager) describeHiddenPools(c *cluster) []string {
+	pools := c.listHiddenPools()
+	if grants, _ := m.grants.Last(); grants.hasUnreadPools && len(pools) == 0 {
+		return []string{""}
+	}
+
+	return pools
+}
+
 func (c *cluster) listHiddenPools() (pools []string) {
 	for _, member := range c.poolMembers {
 		if member.IsHidden {

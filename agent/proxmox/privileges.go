@@ -19,7 +19,11 @@ var (
 )
 
 // grantHistory has the grants that the token has now, and those that it has lost since the agent's start.
-type grantHistory struct{ held, lost []grant }
+type grantHistory struct {
+	held, lost []grant
+	// hasUnreadPools is true if guests are in pools, and the token may read none.
+	hasUnreadPools bool
+}
 
 // update returns the history after a new answer. A grant that the token never had is the operator's choice.
 func (h grantHistory) update(p privileges) (next grantHistory) {
@@ -56,10 +60,25 @@ func (m *Manager) fetchGrants(ctx context.Context) (grantHistory, error) {
 	}
 
 	next := last.update(answer)
+	if next.hasUnreadPools, err = m.hasUnreadPools(ctx, answer); err != nil {
+		next.hasUnreadPools = last.hasUnreadPools
+	}
+
 	if slices.Contains(next.lost, migrateGrant) != slices.Contains(last.lost, migrateGrant) {
 		m.outdateAllDetails()
 	}
 	return next, nil
+}
+
+// aclEntry gives somebody a role on a path.
+type aclEntry struct {
+	Path string `json:"path"`
+	Role string `json:"roleid"`
+}
+
+// fetchACL is open to any user, and Sys.Audit shows all entries.
+func (m *Manager) fetchACL(ctx context.Context) ([]aclEntry, error) {
+	return getFromAPI[[]aclEntry](ctx, m, "/access/acl")
 }
 
 // outdateAllDetails lets Run check at once which VMs the token may migrate.

@@ -191,10 +191,7 @@ func (r *clusterReader) listUnreadGuests() (unread []string) {
 // listDeniedGuests returns the guests and pools that the role NoAccess hides. The token's privileges have every path of an
 // ACL but those on which it has none, so an entry for another user hides nothing.
 func (r *clusterReader) listDeniedGuests(ctx context.Context) (denied []string) {
-	entries, _ := getFromAPI[[]struct {
-		Path string `json:"path"`
-		Role string `json:"roleid"`
-	}](ctx, r.nodes[0].manager, "/access/acl") // any user may ask, and Sys.Audit shows all
+	entries, _ := r.nodes[0].manager.fetchACL(ctx)
 
 	for _, entry := range entries {
 		if entry.Role != "NoAccess" || len(r.privileges[entry.Path]) > 0 {

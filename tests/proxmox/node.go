@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +42,11 @@ func (c *Cluster) listPermissions(r *request) (any, error) {
 	for path, grantee := range c.noAccess {
 		if !strings.HasPrefix(token, grantee) {
 			out[path] = given
+		}
+	}
+	for _, g := range c.listVisible() {
+		if g.pool != "" && len(given) > 0 {
+			out[fmt.Sprint("/vms/", g.vmid)] = given
 		}
 	}
 	return out, nil

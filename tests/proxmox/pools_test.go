@@ -82,6 +82,31 @@ func TestPoolGivesRulesToItsPresentAndFutureGuests(t *testing.T) {
 		s.expectRules("plain")
 		s.expectRules("db", adviseOfProd, onH0)
 		s.expectProblem("pool_hidden", false)
+		s.expectProblem("pool_unread", false)
+	})
+}
+
+func TestPoolThatWasNeverReadIsNamed(t *testing.T) {
+	simulate(t, equalNodes[:2], func(s *simulation) {
+		s.buildCephSite()
+		s.noAccess = map[string]string{"/vms/100": "guest@pve"}
+		s.addToPool(100, "web", "h0", "", "")
+		s.addToPool(101, "db", "h0", "", "")
+		s.startAgents()
+		time.Sleep(3 * time.Minute)
+
+		s.expectProblem("pool_unread", false)
+
+		s.change(func() { s.guests[101].pool = "prod" })
+		time.Sleep(3 * time.Minute)
+
+		s.expectProblem("pool_unread", true)
+		s.expectProblem("pool_hidden", false)
+
+		s.setPoolPrivilege(true)
+		time.Sleep(3 * time.Minute)
+
+		s.expectProblem("pool_unread", false)
 	})
 }
 
@@ -104,6 +129,7 @@ func TestUnreadablePoolDropsNoRule(t *testing.T) {
 
 		s.expectRules("db", adviseOfProd)
 		s.expectProblem("pool_hidden", true)
+		s.expectProblem("pool_unread", false)
 
 		s.setPoolPrivilege(true)
 		s.change(func() { s.guests[100].pool, s.poolComments = "", nil })
