@@ -18,7 +18,6 @@ import (
 	"headroom/agent"
 	"headroom/agent/host"
 	"headroom/agent/simulated"
-	"headroom/bpf"
 )
 
 // cluster has unequal hosts with uplinks and shared storage, so it runs the agents of its simcluster itself.
@@ -111,7 +110,7 @@ func (c *cluster) startAgent(ctx context.Context, h *Host, sampler *hostSampler)
 	c.seed = cmp.Or(c.seed, h.bind)
 	settings.Mesh.Join = []string{c.seed}
 	options := agent.Options{Config: settings, Version: "simulated", Logger: slog.New(slog.NewTextHandler(log, nil)),
-		Links:   linkReader{simulated.NewSampler(driver), c.World.Resources(), ip},
+		Links:   c.newLinkReader(driver, ip),
 		Uplinks: c.World.Resources().Uplinks(ip)}
 	options.FindUplinks = func() (host.Uplinks, error) { return c.World.Resources().Uplinks(ip), nil }
 	a, closeAll, err := agent.OpenSimulatedWith(ctx, options, id, driver, nil)
@@ -132,14 +131,3 @@ func (c *cluster) Close() error {
 	c.stopAgents()
 	return errors.Join(c.agents.Wait(), c.Cluster.Close())
 }
-
-// linkReader shows the simulated taps and uplink to an agent. It has the tier and the cost of the sampler.
-type linkReader struct {
-	agent.Sampler
-	world simulated.HostModel
-	host  string
-}
-
-func (linkReader) Read() error { return nil }
-
-func (r linkReader) Stats(name string) (bpf.LinkStats, bool) { return r.world.LinkStats(r.host, name) }

@@ -35,8 +35,8 @@ func TestTasksOnTheDemo(t *testing.T) {
 	v.runTask("what has headroom done", func(v *visitor) {
 		v.click("header a", "Migrations")
 		v.see("table", "moved|yes")
-		v.click("table a", "The VMs on hv1")
-		v.see("main", `Migrate analytics .* because the VMs on hv1`)
+		v.click(`td[data-name="Why?"] a`, "")
+		v.see("main", `Migrate analytics .* because (the VMs on )?hv1 .*CPU`)
 		v.see("#forecast", "hv1")
 	})
 
@@ -56,21 +56,23 @@ func changeCluster(v *visitor) {
 		v.confirm("button", "Set the mode")
 		v.see("#mode", "auto on 3 hosts")
 	})
+
+	// db2 must keep hv3 as a destination for the drain, because the sale leaves no room on hv1.
 	v.runTask("keep two VMs apart", func(v *visitor) {
 		v.click("header a", "Rules")
 		v.fill("vm", "db2")
-		v.fill("value", "epr")
+		v.fill("value", "bakcup")
 		v.confirm("button", "Check the rule") // a typing error is no part of the task
-		v.see(".notice.bad", "did you mean erp")
+		v.see(".notice.bad", "did you mean backup")
 
-		v.fill("value", "erp")
+		v.fill("value", "backup")
 		v.click("button", "Check the rule")
 		v.confirm("button", "Add the rule")
-		v.see(".rules", "db2 on hv2 must .* erp holds")
+		v.see(".rules", "db2 on hv2 must .* backup holds")
 
 		v.click(".rules a", "db2")
-		v.do(chromium.Open(v.base + "/vms/erp"))
-		v.see(".rules", "db2 on hv2 must .* erp")
+		v.do(chromium.Open(v.base + "/vms/backup"))
+		v.see(".rules", "db2 on hv2 must .* backup")
 	})
 	v.runTask("drain and return", func(v *visitor) {
 		v.click(".hosts a", "hv2")
