@@ -87,7 +87,7 @@ func writeNamesakes(text *strings.Builder, end time.Time) {
 }
 
 // writeManagersMetrics writes six hours of what Incus and the exporter for Proxmox VE would have said of VMs that use
-// 0.3 of their two cores. The exporter asks two nodes. Two further VMs on one node are both called "twin".
+// 0.3 of their two cores. The exporter asks two nodes, and some of their VMs share a name.
 func writeManagersMetrics(text *strings.Builder, end time.Time) {
 	write := func(name string, value, perSecond float64) {
 		for ago := 6 * time.Hour; ago >= 0; ago -= time.Minute {
@@ -102,15 +102,23 @@ func writeManagersMetrics(text *strings.Builder, end time.Time) {
 			}
 		}
 	}
-	for metric, value := range map[string]float64{"pve_cpu_usage_ratio{": 0.15, "pve_cpu_usage_limit{": 2, `pve_guest_info{name="tree",node="pve1",`: 1} {
-		for _, asked := range []string{"pve1", "pve2"} {
-			write(fmt.Sprintf(`%sid="qemu/100",instance=%q}`, metric, asked), value, 0)
-		}
 
-		for vmid, factor := range map[int]float64{101: 1, 102: 2} {
-			twin := strings.Replace(metric, "tree", "twin", 1)
-			write(fmt.Sprintf(`%sid="qemu/%d",instance="pve1"}`, twin, vmid), factor*value, 0)
-		}
+	for _, vm := range []struct {
+		name, node, scrape string
+		vmid               int
+		cores              float64
+	}{
+		{"tree", "pve1", `instance="pve1"`, 100, 0.3},
+		{"tree", "pve1", `instance="pve2"`, 100, 0.3},
+		{"tree", "pve1", `instance="pve2",job="twice"`, 100, 0.3},
+		{"tree", "pve2", `instance="pve1"`, 9000, 0}, // its template
+		{"twin", "pve1", `instance="pve1"`, 101, 0.3},
+		{"twin", "pve1", `instance="pve1"`, 102, 0.6},
+	} {
+		labels := fmt.Sprintf(`id="qemu/%d",%s`, vm.vmid, vm.scrape)
+		write("pve_cpu_usage_ratio{"+labels+"}", vm.cores/2, 0)
+		write("pve_cpu_usage_limit{"+labels+"}", 2, 0)
+		write(fmt.Sprintf("pve_guest_info{%s,name=%q,node=%q}", labels, vm.name, vm.node), 1, 0)
 	}
 }
 
@@ -154,6 +162,8 @@ func TestImportFromRealMetrics(t *testing.T) {
 	}{
 		{[]string{address}, ofLibvirt},
 		{[]string{address}, "twin is left out where several VMs have that name: instance hv1, hv2"},
+		{[]string{address, "--unit", "cores", "--query", `max by (domain, instance) (rate(libvirt_domain_info_cpu_time_seconds_total` +
+			`{domain="twin",instance="hv1"}[5m]))`}, "[twin=0.10]"},
 		{[]string{address}, "Out-of-range values for backup skipped: 3"},
 		{[]string{strings.TrimPrefix(address, "http://"), "--since", "168h1m"}, ofLibvirt},
 		{[]string{address, "--since", "1d", "--query", `rate(libvirt_domain_info_cpu_time_seconds_total{job!="twice"}[5m])`}, "[backup=0.30 calm=0.30]"},

@@ -78,7 +78,7 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 			addNote(fmt.Sprintf("Warning: the response from Prometheus may be incomplete: %.300s", w))
 		}
 		if isPreset {
-			answer = preset.mergeOrigins(answer, p.Label, addNote)
+			answer = preset.mergeByName(answer, p, addNote)
 		}
 		if err := p.readMatrix(answer, addNote, use); err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -39,8 +40,8 @@ var presets = map[string]preset{
 	},
 	// Each node that prometheus-pve-exporter asks reports all VMs.
 	"proxmox": {
-		query: `max by (name, node, id) (avg_over_time(pve_cpu_usage_ratio{id=~"qemu/.*"}[5m]) * pve_cpu_usage_limit` +
-			` * on (id, instance) group_left (name, node) pve_guest_info)`,
+		query: `max by (name, node, id) (max by (id, instance) (avg_over_time(pve_cpu_usage_ratio{id=~"qemu/.*"}[5m])` +
+			` * pve_cpu_usage_limit) * on (id, instance) group_right pve_guest_info)`,
 		origin: "id",
 	},
 }
@@ -52,12 +53,11 @@ const (
 	sameShare = 0.8
 )
 
-// mergeOrigins drops the label origin, and keeps the highest value where series have no other difference.
-// It leaves out the names that stand for several VMs. vmLabel is as Prometheus.Label.
-func (p preset) mergeOrigins(matrix model.Matrix, vmLabel string, addNote func(string)) (merged model.Matrix) {
+// mergeByName leaves one series for each VM, and none for a name that stands for several.
+func (p preset) mergeByName(matrix model.Matrix, request Prometheus, addNote func(string)) (merged model.Matrix) {
 	byName := map[string]model.Matrix{}
 	for _, s := range matrix {
-		name, _, _ := nameOfLabels(convertLabels(s.Metric), vmLabel) // readMatrix reports a series without a name
+		name, _, _ := nameOfLabels(convertLabels(s.Metric), request.Label)
 		byName[name] = append(byName[name], s)
 	}
 
@@ -65,13 +65,19 @@ func (p preset) mergeOrigins(matrix model.Matrix, vmLabel string, addNote func(s
 		streams := byName[name]
 
 		switch {
-		case name == "" || vmLabel == string(p.origin):
+		case name == "": // readMatrix reports these
 			merged = append(merged, streams...)
 		case areNamesakes(streams):
-			addNote(fmt.Sprintf("Warning: %.100s is left out where several VMs have that name: %s %.200s. Select one with --query.",
+			addNote(fmt.Sprintf("Warning: %.100s is left out where several VMs have that name: %s %.200s.",
 				name, p.origin, names.ListFew(p.listOrigins(streams))))
+			addNote("To read such a VM, add a label filter to this expression, and give it with --unit cores --query: " + p.query)
 		default:
-			merged = append(merged, p.keepHighest(streams)...)
+			highest := keepHighest(streams)
+			if !slices.Contains([]string{request.Label, request.HostLabel}, string(p.origin)) {
+				delete(highest.Metric, p.origin) // it would pass for the VM's host
+			}
+
+			merged = append(merged, highest)
 		}
 	}
 
@@ -88,31 +94,31 @@ func (p preset) listOrigins(streams model.Matrix) (origins []string) {
 	return slices.Compact(origins)
 }
 
-func (p preset) keepHighest(streams model.Matrix) (merged model.Matrix) {
-	groups := map[model.Fingerprint]model.Matrix{}
-	for _, s := range streams {
-		delete(s.Metric, p.origin)
-		key := s.Metric.Fingerprint()
-		groups[key] = append(groups[key], s)
+// keepHighest returns the highest value of each time, with the labels of the busiest series.
+func keepHighest(streams model.Matrix) *model.SampleStream {
+	busiest := slices.MaxFunc(streams, func(a, b *model.SampleStream) int { return cmp.Compare(sumValues(a), sumValues(b)) })
+
+	highest := &model.SampleStream{Metric: busiest.Metric}
+	for at, s := range findSpreads(streams) {
+		highest.Values = append(highest.Values, model.SamplePair{Timestamp: at, Value: s.highest})
 	}
 
-	for _, key := range slices.Sorted(maps.Keys(groups)) {
-		group := groups[key]
-		highest := &model.SampleStream{Metric: group[0].Metric}
-		for at, s := range findSpreads(group) {
-			highest.Values = append(highest.Values, model.SamplePair{Timestamp: at, Value: s.highest})
-		}
+	return highest
+}
 
-		merged = append(merged, highest)
+func sumValues(stream *model.SampleStream) (sum model.SampleValue) {
+	for _, v := range stream.Values {
+		sum += v.Value
 	}
 
-	return merged
+	return sum
 }
 
 // spread describes the values that some series have at one time.
 type spread struct {
+	// running counts the values above 0, and lowest is the lowest of those. A template or a VM that is off has 0.
+	running         int
 	lowest, highest model.SampleValue
-	count           int
 }
 
 func findSpreads(streams model.Matrix) map[model.Time]spread {
@@ -124,12 +130,14 @@ func findSpreads(streams model.Matrix) map[model.Time]spread {
 				continue
 			}
 
-			s, exists := spreads[v.Timestamp]
-			if !exists {
-				s = spread{lowest: v.Value, highest: v.Value}
+			s := spreads[v.Timestamp]
+			if v.Value > 0 {
+				s.running++
+				s.lowest = min(cmp.Or(s.lowest, v.Value), v.Value)
+				s.highest = max(s.highest, v.Value)
 			}
 
-			spreads[v.Timestamp] = spread{lowest: min(s.lowest, v.Value), highest: max(s.highest, v.Value), count: s.count + 1}
+			spreads[v.Timestamp] = s
 		}
 	}
 
@@ -144,7 +152,7 @@ func areNamesakes(streams model.Matrix) bool {
 	)
 
 	for _, s := range findSpreads(streams) {
-		if s.count > 1 {
+		if s.running > 1 {
 			overlap += Step
 			lowest += s.lowest
 			highest += s.highest
