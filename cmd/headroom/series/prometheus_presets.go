@@ -70,7 +70,8 @@ func (p preset) mergeByName(matrix model.Matrix, request Prometheus, addNote fun
 		case areNamesakes(streams):
 			addNote(fmt.Sprintf("Warning: %.100s is left out where several VMs have that name: %s %.200s.",
 				name, p.origin, names.ListFew(p.listOrigins(streams))))
-			addNote("To read such a VM, add a label filter to this expression, and give it with --unit cores --query: " + p.query)
+			addNote("To read such a VM, add a label filter to this expression, " +
+				"and give it with --unit cores --query: " + p.query)
 		default:
 			highest := keepHighest(streams)
 			if !slices.Contains([]string{request.Label, request.HostLabel}, string(p.origin)) {
@@ -96,7 +97,10 @@ func (p preset) listOrigins(streams model.Matrix) (origins []string) {
 
 // keepHighest returns the highest value of each time, with the labels of the busiest series.
 func keepHighest(streams model.Matrix) *model.SampleStream {
-	busiest := slices.MaxFunc(streams, func(a, b *model.SampleStream) int { return cmp.Compare(sumValues(a), sumValues(b)) })
+	busiest := slices.MaxFunc(
+		streams,
+		func(a, b *model.SampleStream) int { return cmp.Compare(sumValues(a), sumValues(b)) },
+	)
 
 	highest := &model.SampleStream{Metric: busiest.Metric}
 	for at, s := range findSpreads(streams) {
