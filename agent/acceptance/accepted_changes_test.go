@@ -119,7 +119,7 @@ func TestAcceptanceIsBoundToOneElement(t *testing.T) {
 
 			expectAdmitted(t, findings, withElement("devices/serial"), true)
 			expectAdmitted(t, findings, withElement("devices/redirdev"), false)
-			expectAdmitted(t, findings, &guestWithGPU, true) // the probe of a source of release 0.8.0
+			expectAdmitted(t, findings, &guestWithGPU, false) // it names no element
 
 			if _, err := findings.Remove(api.AcceptRequest{Guest: "plex", Finding: id}, changeReport{}); err != nil {
 				t.Fatal(err)

@@ -42,7 +42,7 @@ func TestReleasedAcceptanceOfAnElement(t *testing.T) {
 		renamed.Name = "media"
 
 		expectAdmitted(t, findings, &renamed, true)
-		expectAdmitted(t, findings, &guestWithGPU, true) // the probe of a source of release 0.8.0
+		expectAdmitted(t, findings, &guestWithGPU, false) // it names no element
 		expectAdmitted(t, findings, withElement("devices/redirdev"), false)
 	})
 }

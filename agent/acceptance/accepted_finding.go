@@ -87,10 +87,7 @@ func (r Record) namesGuest(guest string) bool {
 // Covers reports whether the record accepts a finding.
 func (r Record) Covers(f guestFinding) bool {
 	id := finding.ID(r.Finding)
-
-	// The probe of a source of release 0.8.0 names no element. The tunnel then finds it in the definition.
-	lacksElement := f.ID == f.BaseID && f.ID == r.BaseID
-	if id != f.ID && id != f.BaseID && !lacksElement {
+	if id != f.ID && id != f.BaseID {
 		return false
 	}
 
@@ -110,12 +107,5 @@ func (all recordSet) Find(f guestFinding) (Record, bool) {
 		}
 	}
 
-	if f.ID == f.BaseID {
-		for _, record := range all {
-			if record.Covers(f) {
-				return record, true
-			}
-		}
-	}
 	return Record{}, false
 }

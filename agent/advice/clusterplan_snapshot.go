@@ -18,7 +18,7 @@ type hostSnapshot struct {
 	RTTs map[planner.HostID]time.Duration `json:"rtts_ns,omitempty"`
 	// Frozen is why none of its VMs is planned for; empty: they are.
 	Frozen string `json:"frozen,omitempty"`
-	// Quiet changes no step of a plan. An agent of release 0.8.0 or earlier is frozen in its quiet hours instead.
+	// Quiet changes no step of a plan.
 	Quiet blocker.QuietPeriods `json:"quiet,omitzero"`
 }
 

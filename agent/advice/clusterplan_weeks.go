@@ -16,7 +16,7 @@ import (
 
 // The weeks of history are nine tenths of a snapshot, and only grow at their end. So a request names the end of each week
 // that its sender has kept, and the answer has only the later steps. A checksum of the whole week shows whether the earlier
-// steps are still the same, which they are not after an import or a change of the clock. Release 0.9.0 ignores these fields.
+// steps are still the same, which they are not after an import or a change of the clock.
 
 const (
 	// weekLifetime is for how long after a plan its weeks are kept.

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/cluster"
 	"headroom/internal/blocker"
 	"headroom/internal/units"
 	"headroom/planner"
@@ -45,18 +44,6 @@ type pageRequest struct {
 	After    planner.VMID `json:"after,omitempty"`
 	// KnownWeeks has the ends of the weeks that the sender has kept.
 	KnownWeeks map[planner.VMID]unixTime `json:"known_weeks,omitempty"`
-	cluster.SnapshotFlags
-}
-
-// snapshotHead is the first page. Its Policy hides that of the hostSnapshot.
-type snapshotHead struct {
-	hostSnapshot
-	Policy wirePolicy `json:"policy"`
-}
-
-type wirePolicy struct {
-	planner.Policy
-	cluster.PolicyRounds
 }
 
 type vmPage struct {
@@ -118,7 +105,7 @@ func listDemandFields(vm *planner.VM) [units.Resources]demandFields {
 // EncodePage returns a page of the snapshot. Its VMs must be sorted by ID.
 func (s *hostSnapshot) EncodePage(now time.Time, r pageRequest) ([]byte, error) {
 	if !r.WantsVMs {
-		head := snapshotHead{hostSnapshot: *s, Policy: wirePolicy{s.Policy, cluster.PolicyRounds090}}
+		head := *s
 		head.Host.VMs = nil
 		return json.Marshal(head)
 	}
@@ -214,7 +201,7 @@ func readSnapshot(now time.Time, weeks hostWeeks, ask func(pageRequest) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	request := pageRequest{WantsVMs: true, SnapshotFlags: cluster.SnapshotFlags090}
+	request := pageRequest{WantsVMs: true}
 	for page := 0; page < maxPages && len(s.Host.VMs) <= maxVMs; page++ {
 		request.KnownWeeks = weeks.listEnds(request.After)
 		if body, err = ask(request); err != nil {

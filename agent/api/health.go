@@ -130,8 +130,3 @@ func (c *Client) CheckConnections(ctx context.Context) (Health, error) {
 func (c *Client) Acknowledge(ctx context.Context, which Acknowledgement) (Health, error) {
 	return sendCommand[Health](ctx, c, http.MethodPost, "/health/alarms/delete", which)
 }
-
-// AcknowledgeAlarms removes all the host's alarms from the list of problems, and returns them.
-func (c *Client) AcknowledgeAlarms(ctx context.Context) (Health, error) {
-	return sendCommand[Health](ctx, c, http.MethodDelete, "/health/alarms", nil)
-}

@@ -27,7 +27,7 @@ type Mode struct {
 type TerraformNotice struct {
 	Guests []string `json:"guests,omitempty"` // the first few of those guests
 	Count  int      `json:"count"`            // of all those guests
-	// AreHeld is absent from the notice of release 0.9.0, which migrates those guests.
+	// AreHeld is always true.
 	AreHeld bool `json:"held,omitempty"`
 }
 

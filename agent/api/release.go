@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 )
 
 // ErrUnsupportedRelease means that a request was not sent, because the agent lacks checks that this client relies on.
-var ErrUnsupportedRelease = errors.New("is older than 0.9.0")
+var ErrUnsupportedRelease = errors.New("is older than 0.10.0")
 
 // UpgradeRemedy is what to do about such an agent.
 const UpgradeRemedy = "upgrade all hosts with `headroom install`, or install the current package on each"
@@ -38,7 +39,7 @@ func (c *Client) checkRelease(ctx context.Context) error {
 		return err
 	case err != nil:
 		return nil
-	case status.isBefore090():
+	case status.isUnsupported():
 		return fmt.Errorf("the agent of %.70s %w: %s", status.HostName, ErrUnsupportedRelease, UpgradeRemedy)
 	}
 
@@ -47,5 +48,9 @@ func (c *Client) checkRelease(ctx context.Context) error {
 	return nil
 }
 
-// isBefore090 goes by the verdict, which came with that release. Earlier versions have no number that could be compared.
-func (s *Status) isBefore090() bool { return s.Version != "" && s.Health.State == "" }
+// isUnsupported knows the releases before 0.9.0 by their lack of a verdict, because their versions cannot be compared.
+func (s *Status) isUnsupported() bool {
+	lacksVerdict := s.Version != "" && s.Health.State == ""
+
+	return lacksVerdict || strings.HasPrefix(s.Version, "0.9.")
+}

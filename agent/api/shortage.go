@@ -63,16 +63,6 @@ func (s Shortage) IsForeseen() bool {
 	return s.State == ShortageForecast || s.State == ShortagePossible
 }
 
-// ListShortages returns Shortages. For a host of 0.9.0, which sends none, its contention stands for them.
-func (o *Overview) ListShortages() []Shortage {
-	c := o.Contention
-	if o.Loads != nil || c == nil {
-		return o.Shortages
-	}
-
-	return []Shortage{c.AsShortage()}
-}
-
 // AsShortage returns a present or a forecast one.
 func (c *Contention) AsShortage() Shortage {
 	shortage := Shortage{Resource: cmp.Or(Resource(c.Resource), ResourceCPU), State: ShortageForecast, At: c.At}

@@ -21,7 +21,7 @@ type SizeFindings struct {
 	Idle       []SizedVM     `json:"idle,omitempty"`
 	// Growing includes containers.
 	Growing []GrowingVM `json:"growing"`
-	// Judged has the UUIDs of the running VMs that have enough history for these findings. Release 0.9.0 does not send it.
+	// Judged has the UUIDs of the running VMs that have enough history for these findings.
 	Judged []string `json:"judged,omitzero"`
 	// UnjudgedMemory has those of them that may have too much or too little memory.
 	UnjudgedMemory []UnjudgedVM `json:"unjudged_memory,omitempty"`

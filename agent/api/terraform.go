@@ -13,8 +13,7 @@ const Guide = "/usr/share/doc/headroom/guide/terraform.md"
 // TerraformHint is the advice of an installation, and of a switch to mode auto. It is for the guests that show no sign, which headroom cannot hold.
 const TerraformHint = "If Terraform or Ansible manages guests, read " + Guide + ": their next run can recreate a migrated guest."
 
-// Consent is the word with which an owner lets a guest migrate. It has no dot after "headroom", because release 0.9.0
-// takes each such tag or key for a rule, and does not migrate a guest with a rule that it does not know.
+// Consent is the word with which an owner lets a guest migrate. It has no dot after "headroom", because it is no rule.
 const Consent = "headroom-may-migrate"
 
 // maxNames is how many guests a notice and a sentence name.
@@ -42,23 +41,18 @@ func NewTerraformNotice(guests []string) *TerraformNotice {
 func AdviseOnTerraform(notices ...*TerraformNotice) string {
 	var guests []string
 	count := 0
-	areHeld := true
 	for _, notice := range notices {
 		if notice != nil && notice.Count > 0 {
 			guests = append(guests, notice.Guests...)
 			count += notice.Count
-			areHeld = areHeld && notice.AreHeld
 		}
 	}
 
-	switch {
-	case len(guests) == 0:
+	if len(guests) == 0 {
 		return ""
-	case areHeld:
-		return "Held for Terraform, which can recreate a migrated guest: " + listGuests(guests, count) + ". To consent, read " + Guide + "."
 	}
-	return "Terraform or OpenTofu is named in the tags or notes of " + listGuests(guests, count) +
-		". Its next apply can recreate a migrated guest: read " + Guide + "."
+
+	return "Held for Terraform, which can recreate a migrated guest: " + listGuests(guests, count) + ". To consent, read " + Guide + "."
 }
 
 func listGuests(guests []string, count int) string {

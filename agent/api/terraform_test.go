@@ -29,12 +29,7 @@ func TestAdviceNamesFewGuestsOfAllHosts(t *testing.T) {
 	}
 }
 
-func TestOnlyGuestsThatAreHeldAreCalledHeld(t *testing.T) {
-	released := &TerraformNotice{Guests: []string{"db"}, Count: 1}
-	if got := AdviseOnTerraform(NewTerraformNotice([]string{"web"}), released); strings.Contains(got, "Held") || !strings.Contains(got, "db, web") {
-		t.Errorf("with a host of release 0.9.0: %q", got)
-	}
-
+func TestNoticeWithoutGuestsGivesNoAdvice(t *testing.T) {
 	for _, notices := range [][]*TerraformNotice{{{}, {}}, {nil}, {}} {
 		if got := AdviseOnTerraform(notices...); got != "" {
 			t.Errorf("%v gets %q", notices, got)

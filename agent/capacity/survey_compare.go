@@ -35,7 +35,6 @@ type compareAnswer struct {
 	// Unchecked is as in planner.Offer.
 	Unchecked []string `json:"unchecked,omitempty"`
 	IsStart   bool     `json:"is_start,omitempty"`
-	cluster.CheckFlags
 
 	hasExpired bool // the caller had no time left
 }
@@ -67,7 +66,7 @@ func (s *Surveyor) compareConcurrently(ctx context.Context, requests []compareRe
 
 func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
 	refusals, unchecked := s.opts.Cluster.SurveyNeed(ctx, need)
-	answer := compareAnswer{Problem: records.JoinRefusals(refusals), Unchecked: unchecked, CheckFlags: cluster.NewCheckFlags(need.Method)}
+	answer := compareAnswer{Problem: records.JoinRefusals(refusals), Unchecked: unchecked}
 	if answer.Problem != "" {
 		return answer
 	}

@@ -23,7 +23,6 @@ const (
 
 type reportRequest struct {
 	packing.Query
-	cluster.ReportFlags
 	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
 
 	acceptsOwnDegraded bool
@@ -115,7 +114,6 @@ func (s *Surveyor) askReport(ctx context.Context, h cluster.Host, request report
 }
 
 func (s *Surveyor) askPeer(ctx context.Context, h cluster.Host, request reportRequest, budget *cluster.Budget) (*packing.HostReport, error) {
-	request.ReportFlags = cluster.ReportFlags090
 	report, err := packing.ReadHostReport(request.Query, func(q packing.Query) ([]byte, error) {
 		request.Query = q
 		return cluster.CallWithin(ctx, budget, s.opts.Mesh, h.ID, methodReport, request)

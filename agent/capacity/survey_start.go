@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"slices"
 
-	"headroom/agent/cluster"
 	"headroom/agent/records"
 	"headroom/agent/safety"
 	"headroom/internal/ha"
@@ -21,7 +20,7 @@ var startRefusals = []planner.RefusalKind{planner.RefuseCPUModel, planner.Refuse
 func (s *Surveyor) compareStart(ctx context.Context, need planner.Need) compareAnswer {
 	refusals, _ := s.opts.Cluster.SurveyNeed(ctx, need)
 	refusals = slices.DeleteFunc(refusals, func(r planner.Refusal) bool { return !slices.Contains(startRefusals, r.Kind) })
-	return compareAnswer{Problem: records.JoinRefusals(refusals), IsStart: true, CheckFlags: cluster.NewCheckFlags(need.Method)}
+	return compareAnswer{Problem: records.JoinRefusals(refusals), IsStart: true}
 }
 
 // startKey is the JSON of what a guest needs to start. Most guests of a site share theirs.

@@ -5,11 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/api"
 	"headroom/agent/cluster"
 	"headroom/internal/names"
 	"headroom/planner"
-	"headroom/planner/packing"
 )
 
 const (
@@ -104,13 +102,7 @@ func (w *Watcher) askWitnesses(ctx context.Context, absent []cluster.Host) {
 	next := testimony{at: time.Now(), running: map[string]string{}, proofs: map[planner.HostID][]proof{}}
 	peers := w.opts.Hosts.ListLivePeers()
 
-	var older []cluster.Host
-
 	for _, reply := range cluster.CallAll[witnessAnswer](ctx, w.opts.Mesh, peers, askTimeout, methodWitness, request) {
-		if reply.Missing != nil && reply.Missing.Reason == api.MissingTooOld {
-			older = append(older, reply.Host)
-		}
-
 		for _, key := range names.First(reply.Answer.Running, 2*maxGuests) {
 			next.running[key] = reply.Host.Name
 		}
@@ -125,24 +117,7 @@ func (w *Watcher) askWitnesses(ctx context.Context, absent []cluster.Host) {
 		}
 	}
 
-	w.addOlderWitnesses(ctx, older, &next)
 	w.testimony = next
-}
-
-// addOlderWitnesses takes the guests of agents of release 0.9.0 from their capacity reports.
-func (w *Watcher) addOlderWitnesses(ctx context.Context, hosts []cluster.Host, t *testimony) {
-	if len(hosts) == 0 {
-		return
-	}
-
-	reports, _ := w.opts.Surveyor.Gather(ctx, hosts, packing.Query{}) // the next round asks again
-	for _, report := range reports.Received {
-		for i := range report.VMs {
-			if vm := &report.VMs[i]; !vm.Arrives {
-				t.running[string(vm.Need.VM)] = report.Name
-			}
-		}
-	}
 }
 
 func (w *Watcher) adoptRoster(id planner.HostID, roster storedRoster) {

@@ -22,7 +22,7 @@ const (
 	keepers = 12
 	// rosterLifetime limits the age of what does not count as a change, such as demand.
 	rosterLifetime = time.Hour
-	// retryRounds is how long a keeper is left alone that has not taken the roster, as one of release 0.9.0.
+	// retryRounds is how long a keeper is left alone that has not taken the roster.
 	retryRounds = 6
 	// maxGuests is how many guests of a host are followed.
 	maxGuests = 1000

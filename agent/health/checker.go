@@ -220,7 +220,6 @@ func (c *Checker) findTiedVMs() (found findings) {
 	return found
 }
 
-// findTerraformHolds uses a code that release 0.9.0 knows, because that would show a new one as a warning.
 func findTerraformHolds(now *state.Snapshot) (found findings) {
 	if held := acceptance.ListHeldForTerraform(now.Host.VMs); len(held) > 0 {
 		text := fmt.Sprintf(

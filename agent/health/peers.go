@@ -77,7 +77,6 @@ type request struct {
 type report struct {
 	snapshot
 	HostFacts
-	cluster.HealthFlags
 	Clock           time.Time    `json:"clock"`
 	CallBackFailure *callFailure `json:"call_back_failure,omitempty"`
 	// Absences are the hosts that this one misses.
@@ -110,7 +109,7 @@ type answer struct {
 }
 
 func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request) (report, error) {
-	out := report{snapshot: *m.latest.Load(), HealthFlags: cluster.HealthFlags090}
+	out := report{snapshot: *m.latest.Load()}
 	out.OwnDoubts = m.listOwnDoubts(&out.snapshot)
 	if !out.IsReporter {
 		out.OfHosts, out.Doubts = nil, nil

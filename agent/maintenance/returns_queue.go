@@ -100,8 +100,7 @@ func (q *returnQueue) countCopies() (copies int, toleratesMore bool) {
 	return copies, copies < limit
 }
 
-// askForNext starts the next VM beside those under way, if its host agrees. An agent of 0.9.0 does not know the
-// request, so its VMs return one at a time.
+// askForNext starts the next VM beside those under way, if its host agrees.
 func (s *Returner) askForNext(ctx context.Context, q *returnQueue) {
 	copies, toleratesMore := q.countCopies()
 	if len(q.waiting) == 0 || !toleratesMore {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/safety"
 	"headroom/planner"
@@ -50,7 +49,6 @@ func (d *Driver) admitGuest(ctx context.Context, from planner.HostID, ask *reque
 		return lease
 	}
 	d.ledger.Hold(holder, d.records[ask.VM].Arrival.Space) // a repeated request gets the space of the first
-	lease.LeaseFlags = cluster.LeaseFlags090
 	lease.Warnings = checked.Warnings
 	d.logWarning(ask.VM, strings.Join(lease.Warnings, "; "))
 	return lease

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/migration"
 	"headroom/agent/safety"
@@ -72,7 +71,6 @@ func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 		Migrations: r.Migrations}
 	ask.Method = m.Method
 	ask.IsMeasured = m.Domain.IsContainer()
-	ask.LeaseFlags = cluster.LeaseFlags090
 	ask.HasTerraformUser = r.HasTerraformUser
 	err := d.addWork(func(ctx context.Context) {
 		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])

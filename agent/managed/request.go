@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/mesh"
 	"headroom/planner"
@@ -46,7 +45,6 @@ type request struct {
 	Method    planner.Method `json:"method,omitempty"`
 	// IsMeasured says that Need has the peak of a container's memory.
 	IsMeasured bool `json:"measured,omitempty"`
-	cluster.LeaseFlags
 	// IsEvacuation says that the sender is in maintenance, or that the manager has chosen the destination, with kindMoved.
 	IsEvacuation bool `json:"evacuation,omitempty"`
 	// Migrations are the VM's earlier ones, with kindReserve and kindMoved.
@@ -62,7 +60,6 @@ type reply struct {
 	// Of a lease: the node to which the VM is to be ordered, and for how long that may be done.
 	Node  string `json:"node,omitempty"`
 	TTLMS int64  `json:"ttl_ms,omitempty"`
-	cluster.LeaseFlags
 	// Warnings name the checks for which the destination lacks a privilege.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -32,7 +31,7 @@ func (c *healthCmd) acknowledgeProblems(cmd *cobra.Command) error {
 
 	var count atomic.Int64 // the hosts are asked at once
 	request := func(client *api.Client, ctx context.Context) (api.Health, error) {
-		removed, err := acknowledgeOnHost(ctx, client, which)
+		removed, err := client.Acknowledge(ctx, which)
 		count.Add(int64(len(removed.Problems)))
 		return removed, err
 	}
@@ -52,40 +51,12 @@ func (c *healthCmd) acknowledgeProblems(cmd *cobra.Command) error {
 }
 
 // chooseAcknowledgement keeps a command without a subject from removing critical alarms along with a warning.
-// Release 0.9.0 advises that command for both.
 func chooseAcknowledgement(subject string, problems []api.HealthProblem) api.Acknowledgement {
 	deaths := api.Acknowledgement{Code: api.ProblemVMDied}
 	if subject == "" && slices.ContainsFunc(problems, deaths.Covers) {
 		return deaths
 	}
 	return api.Acknowledgement{Subject: subject}
-}
-
-// acknowledgeOnHost lets an agent of release 0.9.0, which removes all or nothing, do that only if all are meant.
-func acknowledgeOnHost(ctx context.Context, client *api.Client, which api.Acknowledgement) (api.Health, error) {
-	removed, err := client.Acknowledge(ctx, which)
-	if !errors.Is(err, api.ErrNotFound) {
-		return removed, err
-	}
-
-	status, errStatus := client.Status(ctx)
-	health, errHealth := client.Health(ctx)
-	if err := errors.Join(errStatus, errHealth); err != nil {
-		return api.Health{}, err
-	}
-
-	var all api.Acknowledgement
-	own := slices.DeleteFunc(health.Problems, func(p api.HealthProblem) bool { return p.HostID != status.HostID || !all.Covers(p) })
-	others := slices.DeleteFunc(slices.Clone(own), which.Covers)
-
-	switch len(others) {
-	case len(own):
-		return api.Health{Problems: []api.HealthProblem{}}, nil
-	case 0:
-		return client.AcknowledgeAlarms(ctx)
-	}
-	return api.Health{}, fmt.Errorf("%w: the agent of %s is too old to keep its other alarms, such as %q: upgrade it, or silence the problem",
-		api.ErrConflict, status.HostName, others[0].Text)
 }
 
 func writeAcknowledged(w *tabwriter.Writer, removed api.Health) {

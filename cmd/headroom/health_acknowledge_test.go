@@ -14,10 +14,8 @@ import (
 	"headroom/agent/api"
 )
 
-// incidentAgent has some problems. Unless it is current, it can only remove them all, as in release 0.9.0.
+// incidentAgent has some problems.
 type incidentAgent struct {
-	isCurrent bool
-
 	mu       sync.Mutex
 	problems []api.HealthProblem
 }
@@ -27,18 +25,14 @@ func (a *incidentAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer a.mu.Unlock()
 
 	var which api.Acknowledgement
-	isSelective := strings.HasSuffix(r.URL.Path, "/alarms/delete")
 
 	switch {
-	case isSelective && !a.isCurrent:
-		w.WriteHeader(http.StatusNotFound)
-		_ = json.NewEncoder(w).Encode(api.Problem{Detail: "no such route"})
 	case strings.HasSuffix(r.URL.Path, "/status"):
 		_ = json.NewEncoder(w).Encode(api.Status{HostID: "id1", HostName: "hv1"})
 	case r.Method == http.MethodGet:
 		_ = json.NewEncoder(w).Encode(api.Health{Problems: a.problems})
 	default:
-		_ = json.NewDecoder(r.Body).Decode(&which) // DELETE has no body
+		_ = json.NewDecoder(r.Body).Decode(&which)
 		removed := slices.DeleteFunc(slices.Clone(a.problems), func(p api.HealthProblem) bool { return !which.Covers(p) })
 		a.problems = slices.DeleteFunc(a.problems, which.Covers)
 		_ = json.NewEncoder(w).Encode(api.Health{Problems: removed})
@@ -64,21 +58,17 @@ func TestAcknowledgeRemovesOnlyWhatIsMeant(t *testing.T) {
 	both := []api.HealthProblem{alarm, death}
 
 	for name, c := range map[string]struct {
-		isCurrent   bool
 		before      []api.HealthProblem
 		flags, says string
 		left        int
 	}{
-		"subject":                {true, both, "--subject ab12", "db runs nowhere", 1},
-		"other subject":          {true, both, "--subject cd34", `not found: no alarm has the subject "cd34"`, 2},
-		"empty subject":          {true, both, "--subject=", "--subject is empty", 2},
-		"no subject":             {true, both, "", "vm_died: hv1: VM web crashed", 1},
-		"no subject, no death":   {true, both[:1], "", "alarm: hv1: db runs nowhere", 0},
-		"old agent":              {false, both[1:], "--subject uuid", "VM web crashed", 0},
-		"old agent with another": {false, both, "--subject uuid", "too old to keep its other alarms", 2},
-		"old agent, no subject":  {false, both[:1], "", "db runs nowhere", 0},
+		"subject":              {both, "--subject ab12", "db runs nowhere", 1},
+		"other subject":        {both, "--subject cd34", `not found: no alarm has the subject "cd34"`, 2},
+		"empty subject":        {both, "--subject=", "--subject is empty", 2},
+		"no subject":           {both, "", "vm_died: hv1: VM web crashed", 1},
+		"no subject, no death": {both[:1], "", "alarm: hv1: db runs nowhere", 0},
 	} {
-		agent := &incidentAgent{isCurrent: c.isCurrent, problems: slices.Clone(c.before)}
+		agent := &incidentAgent{problems: slices.Clone(c.before)}
 		args := append([]string{"--socket", agent.listen(t), "health", "--acknowledge"}, strings.Fields(c.flags)...)
 
 		out, _, err := runHeadroom(t, args...)

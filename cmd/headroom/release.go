@@ -11,7 +11,7 @@ import (
 // commandsForAnyRelease pause the cluster, or end a running migration. `install` runs `members` on the hosts.
 var commandsForAnyRelease = []string{"pause", "resume", "migrations", "orphans", "members"}
 
-// worksWithAnyRelease reports whether a command may talk to an agent before 0.9.0. The commands of a machine, such as
+// worksWithAnyRelease reports whether a command may talk to an agent before 0.10.0. The commands of a machine, such as
 // libvirt's hook, meet one between the installation of a package and the restart of the agent.
 func worksWithAnyRelease(cmd *cobra.Command) bool {
 	if scope := findScope(cmd); scope == scopeMachine || scope == scopeAuthority {
@@ -27,7 +27,7 @@ func worksWithAnyRelease(cmd *cobra.Command) bool {
 	return cancels || slices.Contains(commandsForAnyRelease, cmd.Name())
 }
 
-// gateClient lets a client refuse agents before 0.9.0, unless the command works with them.
+// gateClient lets a client refuse agents before 0.10.0, unless the command works with them.
 func (e *env) gateClient(client *api.Client) *api.Client {
 	if !e.takesAnyRelease {
 		client.RefuseOldAgents()

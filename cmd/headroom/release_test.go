@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	statusOf080 = `{"version":"0.8.0","host_name":"hv1"}`
-	statusOf090 = `{"version":"0.9.0","host_name":"hv2","health":{"state":"unknown"}}`
+	statusOf080  = `{"version":"0.8.0","host_name":"hv1"}`
+	statusOf090  = `{"version":"0.9.0+local1","host_name":"hv1","health":{"state":"ok"}}`
+	statusOf0100 = `{"version":"0.10.0","host_name":"hv2","health":{"state":"unknown"}}`
 )
 
 // listenWithStatus returns the socket of a mock agent, and the number of its other requests, none of which it knows.
@@ -48,26 +49,28 @@ func listenWithStatus(t *testing.T, status string) (socket string, requests *ato
 	return socket, requests
 }
 
-func TestCommandsRefuseAnAgentBefore090(t *testing.T) {
+func TestCommandsRefuseAnAgentBefore0100(t *testing.T) {
 	for _, command := range []string{
 		"status", "health --json", "cluster", "capacity --check", "plan", "drain --wait", "migrate web hv2", "mode auto",
 		"events", "ui --listen 127.0.0.1:0",
 	} {
-		socket, requests := listenWithStatus(t, statusOf080)
+		for _, status := range []string{statusOf080, statusOf090} {
+			socket, requests := listenWithStatus(t, status)
 
-		_, _, err := runHeadroom(t, strings.Fields("--socket "+socket+" "+command)...)
-		hasRemedy := strings.Contains(fmt.Sprint(err), "hv1 is older than 0.9.0: upgrade all hosts")
+			_, _, err := runHeadroom(t, strings.Fields("--socket "+socket+" "+command)...)
+			hasRemedy := strings.Contains(fmt.Sprint(err), "hv1 is older than 0.10.0: upgrade all hosts")
 
-		if !hasRemedy || cli.ExitCode(err) != cli.ExitFailed || requests.Load() > 0 {
-			t.Errorf("%s: exit code %d after %d requests: %v", command, cli.ExitCode(err), requests.Load(), err)
+			if !hasRemedy || cli.ExitCode(err) != cli.ExitFailed || requests.Load() > 0 {
+				t.Errorf("%s: exit code %d after %d requests: %v", command, cli.ExitCode(err), requests.Load(), err)
+			}
 		}
 	}
 }
 
 func TestCommandsThatPassTheGate(t *testing.T) {
 	for status, commands := range map[string][]string{
-		statusOf080: {"pause", "resume", "migrations", "migrate web --cancel", "orphans", "members"},
-		statusOf090: {"health", "drain", "migrate web hv1"},
+		statusOf090:  {"pause", "resume", "migrations", "migrate web --cancel", "orphans", "members"},
+		statusOf0100: {"health", "drain", "migrate web hv1"},
 	} {
 		for _, command := range commands {
 			socket, requests := listenWithStatus(t, status)
@@ -81,8 +84,8 @@ func TestCommandsThatPassTheGate(t *testing.T) {
 }
 
 func TestOperatorChecksEachHost(t *testing.T) {
-	old, _ := listenWithStatus(t, statusOf080)
-	supported, _ := listenWithStatus(t, statusOf090)
+	old, _ := listenWithStatus(t, statusOf090)
+	supported, _ := listenWithStatus(t, statusOf0100)
 	sockets := map[string]string{"": supported, "hv1": old, "hv2": supported}
 
 	dial := func(_ context.Context, host string) (net.Conn, error) { return net.Dial("unix", sockets[host]) }

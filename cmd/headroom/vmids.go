@@ -16,7 +16,7 @@ import (
 // vmidsTimeout bounds the wait for the hosts' lists, without which a table only lacks its vmids.
 const vmidsTimeout = 5 * time.Second
 
-// listNumberedGuests asks once for each command. An agent of the last release does not know the request.
+// listNumberedGuests asks once for each command.
 func (e *env) listNumberedGuests() []api.NumberedGuest {
 	if !e.hasNumberedGuests {
 		ctx, cancel := context.WithTimeout(context.Background(), vmidsTimeout)

@@ -4,7 +4,7 @@ package guestspec
 type File struct {
 	Path string `json:"path"`
 	Size int64  `json:"size"`
-	// VirtualSize counts instead if the file is a qcow2 image. It is 0 for any other, and from release 0.9.0.
+	// VirtualSize counts instead if the file is a qcow2 image. It is 0 for any other.
 	VirtualSize int64 `json:"virtual_size,omitempty"`
 }
 

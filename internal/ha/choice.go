@@ -96,11 +96,9 @@ type Manager struct {
 	// Node is the name of the reporting host.
 	Node string `json:"node"`
 	// Open are the nodes that are online and not in maintenance mode.
-	Open []string `json:"open"`
-	// Scheduler is empty from an agent of 0.9.0.
+	Open      []string  `json:"open"`
 	Scheduler Scheduler `json:"scheduler,omitempty"`
-	// Countings has each way in which Basic may count guests. For another scheduler, LoadCountings has them instead,
-	// because 0.9.0 takes any Countings for Basic.
+	// Countings has each way in which Basic may count guests. For another scheduler, LoadCountings has them instead.
 	Countings     []Counting `json:"countings,omitempty"`
 	LoadCountings []Counting `json:"load_countings,omitempty"`
 	// OwnMiB is the memory that the machine uses beside its guests. KSM can make it negative. Nil: it is not known.

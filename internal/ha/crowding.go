@@ -72,7 +72,7 @@ func (c Cluster) findCrowding(failed *Node) (Crowding, bool) {
 		return Crowding{}, false
 	}
 
-	outcomes, whyUnknown := c.predictArrivals(failed, c.findScheduler(failed))
+	outcomes, whyUnknown := c.predictArrivals(failed)
 	if whyUnknown == "" {
 		return c.measureCrowding(failed, outcomes...)
 	}
@@ -120,9 +120,8 @@ func (c Cluster) applyCure(cure Cure, failed *Node) (changed Cluster) {
 	for _, original := range c {
 		n := *original
 		if cure.UsesStatic {
-			informed := c.findInformed(original)
 			n.Scheduler = Static
-			n.LoadCountings = slices.Concat(informed.Countings, informed.LoadCountings)
+			n.LoadCountings = slices.Concat(n.Countings, n.LoadCountings)
 			n.Countings = nil
 		}
 

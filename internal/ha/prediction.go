@@ -12,23 +12,6 @@ type arrivals map[string][]*Guest
 // choice narrows the nodes that a guest's rules allow.
 type choice func(g *Guest, allowed []string) []string
 
-// findScheduler returns the cluster's option, which an agent of 0.9.0 only reports if it is Basic. Empty: it is not known.
-func (c Cluster) findScheduler(failed *Node) Scheduler {
-	if len(failed.Countings) > 0 {
-		return Basic
-	}
-	return c.findInformed(failed).Scheduler
-}
-
-// findInformed returns a node that knows the scheduler, and else the failed one.
-func (c Cluster) findInformed(failed *Node) *Node {
-	isInformed := func(n *Node) bool { return n.Scheduler != "" || len(n.Countings) > 0 }
-	if i := slices.IndexFunc(c, isInformed); i >= 0 && !isInformed(failed) {
-		return c[i]
-	}
-	return failed
-}
-
 // listSurvivors returns the nodes that HA ranks, or else the name of one that has not reported.
 func (c Cluster) listSurvivors(failed *Node) (survivors []*Node, unreported string) {
 	for _, name := range failed.Open {
@@ -44,10 +27,10 @@ func (c Cluster) listSurvivors(failed *Node) (survivors []*Node, unreported stri
 }
 
 // predictArrivals returns one outcome for each way in which a scheduler may choose, or else why that is not known.
-func (c Cluster) predictArrivals(failed *Node, scheduler Scheduler) (outcomes []arrivals, whyUnknown string) {
+func (c Cluster) predictArrivals(failed *Node) (outcomes []arrivals, whyUnknown string) {
+	scheduler := failed.Scheduler
 	survivors, unreported := c.listSurvivors(failed)
-	informed := c.findInformed(failed)
-	countings := slices.Concat(informed.Countings, informed.LoadCountings)
+	countings := slices.Concat(failed.Countings, failed.LoadCountings)
 
 	switch {
 	case unreported != "":

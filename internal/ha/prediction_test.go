@@ -71,7 +71,6 @@ var predictions = map[string]struct {
 	"a later scheduler":              {"forecast", func(Cluster) {}, `unknown: headroom does not know HA's scheduler "forecast"`},
 	"a guest of unknown size":        {Static, func(c Cluster) { c[1].Others = []Load{{}} }, "unknown: b has not reported"},
 	"which dynamic does not need":    {Dynamic, func(c Cluster) { c[1].Others = []Load{{}} }, ""},
-	"the failed node runs 0.9.0":     {Static, func(c Cluster) { c[0].Scheduler, c[0].LoadCountings = "", nil }, ""},
 	"a node without an agent":        {Static, func(c Cluster) { c[0].Open = append(c[0].Open, "d") }, "unknown: no agent has reported on d"},
 	"unknown, but every choice fits": {"forecast", func(c Cluster) { c[2].FreeMiB = 20 * gib }, ""},
 	"unknown, but a rule leaves one node": {"forecast", func(c Cluster) {

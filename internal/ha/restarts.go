@@ -25,7 +25,7 @@ func (c Cluster) PredictRestarts(nodeName string) (restarts []Restart) {
 		return nil
 	}
 
-	outcomes, whyUnknown := c.predictArrivals(failed, c.findScheduler(failed))
+	outcomes, whyUnknown := c.predictArrivals(failed)
 	if whyUnknown != "" {
 		outcomes = []arrivals{collectArrivals(failed, keepSingleChoice)}
 	}

@@ -47,10 +47,12 @@
       check_mode: false
       failed_when: false         # the host's own turn stops at an agent that does not answer
 
-    - name: Stop at an agent before 0.9.0
+    - name: Stop at an agent before 0.10.0
       ansible.builtin.assert:
-        that: status_before.stdout == '' or 'health' in status_before.stdout | from_json
-        fail_msg: "The agent of {{ inventory_hostname }} is older than 0.9.0. Upgrade all hosts with `headroom install` first."
+        that: >-
+          status_before.stdout == '' or
+          ('health' in status_before.stdout | from_json and (status_before.stdout | from_json).version is not match('0[.]9[.]'))
+        fail_msg: "The agent of {{ inventory_hostname }} is older than 0.10.0. Upgrade all hosts with `headroom install` first."
         quiet: true
 
     - name: Ask for the cluster's health

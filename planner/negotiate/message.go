@@ -36,7 +36,7 @@ const (
 	StatusReply Kind = "status_reply" // destination: the copy's state, and the record's
 	Ack         Kind = "ack"          // destination: Commit or Abort is done
 	// DiskFull asks the source to cancel the copy, because the destination's journal lacks space. It is no event of the
-	// state machines. Release 0.9.0 rejects it, and completes the copy.
+	// state machines.
 	DiskFull Kind = "disk_full"
 )
 

@@ -38,7 +38,7 @@ type Fate struct {
 // NeedsConsent reports whether a start elsewhere has a cost that an operator must accept.
 func (vm *VM) NeedsConsent() bool { return vm.IsHeldForTerraform || len(vm.Replicas) > 0 }
 
-// FindNode returns how the host's manager names it. An agent of 0.9.0 only says that with guests under HA.
+// FindNode returns how the host's manager names it.
 func (s *HostReport) FindNode() string {
 	if s.HA != nil {
 		return s.HA.Node

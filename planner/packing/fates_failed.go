@@ -134,7 +134,7 @@ func (vm *VM) NewRestartSlot() Reservation {
 	return Reservation{Name: need.Name, Kind: ForNewVM, Need: need}
 }
 
-// FindRestartSlot returns nil if the host holds none for a guest. An agent of 0.9.0 knows a slot only by its name.
+// FindRestartSlot returns nil if the host holds none for a guest.
 func (s *HostReport) FindRestartSlot(vm *VM) *Reservation {
 	for i := range s.Holds {
 		if o := &s.Holds[i]; o.Kind == ForNewVM && isSameVM(&vm.Need, &o.Need) {

@@ -8,7 +8,7 @@ type typeName string
 var listedChannels = map[string]typeName{
 	// Requests between hosts that cluster.Handle does not declare.
 	"peer offer request":             "planner.Need",
-	"peer offer answer":              "agent/peers.offerAnswer",
+	"peer offer answer":              "planner.Offer",
 	"peer migration request":         "planner/negotiate.Message",
 	"peer model request":             "agent/vms.Model",
 	"peer history request":           "agent/vms.Past",
@@ -23,7 +23,7 @@ var listedChannels = map[string]typeName{
 	"peer sheet answer, head":        "planner/packing.pageHead",
 	"peer sheet answer, VM":          "planner/packing.VM",
 	"peer plan-snapshot request":     "agent/advice.pageRequest",
-	"peer plan-snapshot answer":      "agent/advice.snapshotHead",
+	"peer plan-snapshot answer":      "agent/advice.hostSnapshot",
 	"peer plan-snapshot answer, VMs": "agent/advice.vmPage",
 	"peer plan-snapshot answer, VM":  "agent/advice.wireVM",
 	"peer history-* request":         "agent/analysis.request",

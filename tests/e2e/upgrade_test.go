@@ -6,25 +6,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"headroom/agent/api"
 	"headroom/cmd/headroom/cli"
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
 	"headroom/tests/testutil/require"
 )
 
-const refusalOfOldAgent = "older than 0.9.0"
+const refusalOfOldAgent = "older than 0.10.0"
 
-// TestUpgradeFromAnUnsupportedRelease upgrades a running cluster of 0.8.0 host by host. The workstation and libvirt's
-// hook have the current program from the start.
+// TestUpgradeFromAnUnsupportedRelease follows the upgrade step for a running cluster of 0.9.0: pause, upgrade all hosts,
+// and resume. The workstation and libvirt's hook have the current program from the start.
 //
 //ci:measured
 func TestUpgradeFromAnUnsupportedRelease(t *testing.T) {
 	require.Asked(t, require.History)
 
-	release := buildRelease(t, "0.8.0")
+	release := buildRelease(t, "0.9.0")
 	c := requireLab(t)
 	h0, h1, h2 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	current := h0.Program
@@ -52,36 +50,26 @@ func TestUpgradeFromAnUnsupportedRelease(t *testing.T) {
 	w.expectRefusal("status --socket " + h0.Socket())
 	w.expectRefusal("cluster --credentials " + c.Credentials())
 
+	w.expectOutput("pause --wait --socket "+h1.Socket(), "known to 3 of 3 hosts")
+
 	upgradeAgent(t, h0, current)
-	awaitOldHosts(t, h0, "h1", "h2")
+	awaitAnswer(t, h0, "status", "paused")
 	w.expectRefusal("drain --on h1 --credentials " + c.Credentials())
 	w.expectRefusal("maintain --no-reboot --exec false --credentials " + c.Credentials())
-	w.expectRefusal("migrate web h1 --socket " + h0.Socket())
-
-	if out, err := h2.Headroom(
-		t.Context(),
-		"migrate",
-		"db",
-		"h0",
-	); err == nil ||
-		!strings.Contains(err.Error(), refusalOfOldAgent) {
-		t.Errorf("from an old host to an upgraded one: %v: %s", err, out)
-	}
-
-	w.expectOutput("pause --wait --socket "+h1.Socket(), "known to 3 of 3 hosts")
-	w.expectOutput("resume --wait --socket "+h0.Socket(), "known to 3 of 3 hosts")
+	w.expectRefusal("migrate db h0 --socket " + h2.Socket())
 
 	for _, n := range []*cluster.Node{h1, h2} {
 		upgradeAgent(t, n, current)
+		awaitAnswer(t, n, "status", "paused")
 		checkRunsOn(t, c, "web", "h0")
 		checkRunsOn(t, c, "db", "h2")
 	}
 
+	w.expectOutput("resume --wait --socket "+h0.Socket(), "known to 3 of 3 hosts")
 	awaitAnswer(t, h0, "migrations", "db", "moved")
 	awaitAnswer(t, h1, "audit", "pause")
 	awaitAnswer(t, h0, "migrate web h1 --wait")
 	checkRunsOn(t, c, "web", "h1")
-	awaitOldHosts(t, h0)
 }
 
 func upgradeAgent(t *testing.T, n *cluster.Node, program string) {
@@ -95,27 +83,6 @@ func upgradeAgent(t *testing.T, n *cluster.Node, program string) {
 	if err := n.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// awaitOldHosts waits until the health of a host names exactly these as old.
-func awaitOldHosts(t *testing.T, n *cluster.Node, want ...string) {
-	t.Helper()
-
-	waitFor(t, 2*time.Minute, "health names the old hosts "+strings.Join(want, ", "), func() bool {
-		health, err := n.Client.Health(t.Context())
-
-		var named []string
-
-		for _, p := range health.Problems {
-			if p.Code == string(api.CauseEarlierRelease) && p.ClearSince.IsZero() {
-				named = append(named, p.Host)
-			}
-		}
-
-		slices.Sort(named)
-
-		return err == nil && slices.Equal(named, want)
-	})
 }
 
 // workstation runs the current program, whichever the agents have.

@@ -333,25 +333,6 @@ func TestRestartCommandsCheckAgain(t *testing.T) {
 	})
 }
 
-func TestFailureBesideAnAgentOfTheLastRelease(t *testing.T) {
-	playSmallSite(t, judge.Ceph, nil, func(s *simulation) {
-		for _, method := range []string{"roster", "failure-witness", "failure-incidents"} {
-			s.hosts["h2"].mesh.RemoveHandler(method)
-		}
-
-		s.cutPower("h0")
-		time.Sleep(3 * time.Minute)
-
-		run := s.runShell("h1", s.statePoweredOff(api.PowerOffStatement{}).Commands)
-		time.Sleep(time.Minute)
-
-		summary := must(s.clientOf("h1").Health(s.ctx)).Failures[0].Summarize(400)
-		if len(run.started) != 3 || strings.Contains(summary, "down") || !strings.Contains(summary, " on h2") {
-			t.Errorf("started %q: %s", nameAll(run.started), summary)
-		}
-	})
-}
-
 func TestRandomFailures(t *testing.T) {
 	for _, seed := range []uint64{1, 4} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -27,6 +27,7 @@ fi
 	mockHeadroom = `#!/bin/sh
 grep -q return "$(dirname "$0")/calls" || unset LATER_PROBLEM LATER_MEMBER LATER_STATUS LATER_NO_VERDICT
 [ -n "$IS_OLD" ] || parts='"health":{"state":"ok"},'
+parts=$parts'"version":"'${VERSION:-0.10.0}'",'
 [ -n "$LATER_NO_VERDICT" ] || parts=$parts'"shutdown":{},'
 case "$*" in
 members*)
@@ -83,11 +84,13 @@ func TestPlaybookStopsAtAnUnhealthySite(t *testing.T) {
 	}
 }
 
-func TestPlaybookRefusesAnAgentBefore090(t *testing.T) {
+func TestPlaybookRefusesAnAgentBefore0100(t *testing.T) {
 	require.Asked(t, require.Ansible)
-	got, err := runPlaybook(t, "pve1", "", "FITS=true", "IS_OLD=yes")
-	if got != "" || !strings.Contains(fmt.Sprint(err), "older than 0.9.0") {
-		t.Errorf("it ran %q: %v", got, err)
+	for _, release := range []string{"IS_OLD=yes", "VERSION=0.9.0"} {
+		got, err := runPlaybook(t, "pve1", "", "FITS=true", release)
+		if got != "" || !strings.Contains(fmt.Sprint(err), "older than 0.10.0") {
+			t.Errorf("with %s it ran %q: %v", release, got, err)
+		}
 	}
 }
 

@@ -35,18 +35,3 @@ func TestBusyVMsReturnAlone(t *testing.T) {
 		}
 	})
 }
-
-// An agent of 0.9.0 neither sends nor knows the request for a concurrent return.
-func TestVMsReturnOneAtATimeBesideRelease090(t *testing.T) {
-	require.Time(t)
-	Run(t, "auto", func(s *Site) {
-		s.MeasureDrain(10, 6, 0.5)
-		for _, h := range s.Hosts {
-			h.node.RemoveHandler("return-concurrently")
-		}
-
-		if back := s.MeasureReturn(); back.MostAtOnce != 1 {
-			s.T.Errorf("%d VMs have shared the link unchecked", back.MostAtOnce)
-		}
-	})
-}

@@ -46,3 +46,11 @@ func PutToSleep(h *api.ClusterHost) *api.Sleeper {
 	h.Sleep = &api.Sleeper{ID: h.ID, Name: h.Name, Since: Noon.Add(-2 * time.Hour), WakesItselfAt: Noon.AddDate(0, 0, 6)}
 	return h.Sleep
 }
+
+// WithContention gives an overview a contention, and the shortage that an agent reports with it.
+func WithContention(o *api.Overview, c *api.Contention) *api.Overview {
+	o.Contention = c
+	o.Shortages = []api.Shortage{c.AsShortage()}
+
+	return o
+}

@@ -12,7 +12,6 @@ import (
 	"time"
 	"unicode"
 
-	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/libvirt/hypervisor"
 	"headroom/agent/libvirt/imagefile"
@@ -198,7 +197,7 @@ func (s *sender) checkUnchanged(ctx context.Context) error {
 func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[string]string, error) {
 	session := s.opts.Compression.Begin(ctx, e.To)
 	defer session.Close()
-	asked := opening{Token: tokenOf(e), IsCompressed: session != nil, TransferFlags: cluster.TransferFlags090, Templates: s.listTemplates(ctx)}
+	asked := opening{Token: tokenOf(e), IsCompressed: session != nil, Templates: s.listTemplates(ctx)}
 	stream, err := s.openStream(ctx, e, asked)
 	if err != nil {
 		return nil, err

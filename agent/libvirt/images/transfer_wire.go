@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/libvirt/hypervisor"
 	"headroom/agent/libvirt/imagefile"
@@ -29,7 +28,6 @@ type opening struct {
 	Explain bool `json:"explain,omitempty"`
 	// IsCompressed says that the source writes the pieces of package compression.
 	IsCompressed bool `json:"compressed,omitempty"`
-	cluster.TransferFlags
 	// Templates has the paths of the base images whose name belongs to another VM's disk, which may come later.
 	Templates []string `json:"templates,omitempty"`
 }

@@ -19,10 +19,10 @@ var activeStates = []api.ShortageState{
 // proposed migration before a forecast.
 func tellActivity(c *api.Cluster, hosts []Host, now time.Time) (Headline, bool) {
 	for _, isMeant := range []func(*api.Overview) bool{
-		func(v *api.Overview) bool { return slices.ContainsFunc(v.ListShortages(), api.Shortage.IsMeasured) },
+		func(v *api.Overview) bool { return slices.ContainsFunc(v.Shortages, api.Shortage.IsMeasured) },
 		func(v *api.Overview) bool { return findRunning(v) != nil },
 		func(v *api.Overview) bool { return len(v.Waiting) > 0 },
-		func(v *api.Overview) bool { return slices.ContainsFunc(v.ListShortages(), api.Shortage.IsForeseen) },
+		func(v *api.Overview) bool { return slices.ContainsFunc(v.Shortages, api.Shortage.IsForeseen) },
 		func(v *api.Overview) bool { return v.FindResponse() != nil && v.FindResponse().Action == "stuck" },
 	} {
 		i := slices.IndexFunc(hosts, func(h Host) bool { return h.Overview != nil && isMeant(h.Overview) })

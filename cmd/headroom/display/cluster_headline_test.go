@@ -44,7 +44,10 @@ func TestHeadline(t *testing.T) {
 		{"a host is silent beside a warning", func(c *api.Cluster, _ *api.Overview) {
 			c.Hosts[2].Overview, c.Problems = nil, []api.HealthProblem{{Severity: api.SeverityWarning, Text: "N+1 is not met"}}
 		}, "hv3 is unreachable."},
-		{"a host is silent beside a forecast", func(c *api.Cluster, o *api.Overview) { c.Hosts[2].Overview, o.Contention = nil, contention },
+		{"a host is silent beside a forecast", func(c *api.Cluster, o *api.Overview) {
+			c.Hosts[2].Overview = nil
+			apitest.WithContention(o, contention)
+		},
 			"hv3 is unreachable. hv2 would run short of CPU tomorrow at 03:00. headroom is looking for a VM to migrate."},
 		{"two resources", func(_ *api.Cluster, o *api.Overview) {
 			o.Shortages = []api.Shortage{{Resource: "cpu", State: api.ShortagePresent}, {Resource: "network", State: api.ShortageRecurring}}
@@ -65,7 +68,7 @@ func TestHeadline(t *testing.T) {
 			o.Migrations = []api.Migration{{VMName: "web1", From: "hv2", To: "hv3"}}
 		}, "VM db runs twice. web1 is migrating from hv2 to hv3."},
 		{"advice for another resource", func(_ *api.Cluster, o *api.Overview) {
-			o.Contention = &api.Contention{Resource: "cpu", IsMeasured: true}
+			apitest.WithContention(o, &api.Contention{Resource: "cpu", IsMeasured: true})
 			o.Decision = &api.Decision{Action: "advise", VMName: "backup", To: "hv3", Relieves: api.ResourceNetwork}
 		}, "hv2 is short of CPU. Move backup to hv3."},
 		{"a running move", func(_ *api.Cluster, o *api.Overview) {
@@ -74,18 +77,20 @@ func TestHeadline(t *testing.T) {
 			o.Shortages = []api.Shortage{{Resource: "cpu", State: api.ShortageForecast, At: soon}}
 		}, "hv2 would run short of CPU in 40 s. web1 is migrating from hv2 to hv3."},
 		{"mode approve", func(_ *api.Cluster, o *api.Overview) {
-			o.Contention = contention
+			apitest.WithContention(o, contention)
 			o.Waiting = []api.Decision{{ID: "1", VMName: "web1", To: "hv3", ContentionAt: &at}}
 		}, "hv2 would run short of CPU tomorrow at 03:00. Should web1 move to hv3?"},
 		{"mode advise", func(_ *api.Cluster, o *api.Overview) {
-			o.Contention, o.Decision = contention, &api.Decision{ID: "1", Action: "advise", VMName: "web1", To: "hv3"}
+			apitest.WithContention(o, contention)
+			o.Decision = &api.Decision{ID: "1", Action: "advise", VMName: "web1", To: "hv3"}
 		}, "hv2 would run short of CPU tomorrow at 03:00. Move web1 to hv3."},
 		{"paused", func(c *api.Cluster, o *api.Overview) {
 			c.Pause.Paused = true
-			o.Contention, o.Decision = &api.Contention{At: noon, Probability: 1, IsMeasured: true}, &api.Decision{ID: "1", Action: "stay"}
+			apitest.WithContention(o, &api.Contention{At: noon, Probability: 1, IsMeasured: true})
+			o.Decision = &api.Decision{ID: "1", Action: "stay"}
 		}, "hv2 is short of CPU. Nothing moves, because migrations are paused."},
 		{"below its limit yet", func(_ *api.Cluster, o *api.Overview) {
-			o.Contention = &api.Contention{At: noon, Probability: 1}
+			apitest.WithContention(o, &api.Contention{At: noon, Probability: 1})
 		}, "hv2 is about to run short of CPU. headroom is looking for a VM to migrate."},
 	} {
 		cluster := apitest.NewCluster(3)
@@ -108,7 +113,7 @@ func TestCalmLastsAsLongAsTheShortestForecast(t *testing.T) {
 func TestAdviceNamesItsDiskCopy(t *testing.T) {
 	d := &api.Decision{Action: "advise", VMName: "db", To: "hv2", CopiesDisks: true, Relieves: api.ResourceCPU}
 	host := Host{}
-	host.Overview = &api.Overview{Decision: d, Contention: &api.Contention{Resource: "disk", At: noon}}
+	host.Overview = apitest.WithContention(&api.Overview{Decision: d}, &api.Contention{Resource: "disk", At: noon})
 	h := tellHost(&api.Cluster{}, &host, noon)
 	if h.Step != "Move db with its local disks to hv2." || !strings.HasPrefix(h.StepDetail, "That mainly frees CPU. Copying") {
 		t.Errorf("%+v", h)
@@ -121,7 +126,7 @@ func TestAdviceNamesItsDiskCopy(t *testing.T) {
 func TestBadNewsHidesNoBlindSpot(t *testing.T) {
 	for name, add := range map[string]func(*api.Cluster){
 		"an outage":  func(c *api.Cluster) { c.Hosts[2].Overview = nil },
-		"a shortage": func(c *api.Cluster) { c.Hosts[2].Overview.Contention = &api.Contention{IsMeasured: true} },
+		"a shortage": func(c *api.Cluster) { apitest.WithContention(c.Hosts[2].Overview, &api.Contention{IsMeasured: true}) },
 		"a warning":  func(c *api.Cluster) { c.Problems = []api.HealthProblem{{Severity: api.SeverityWarning}} },
 	} {
 		cluster := apitest.NewCluster(3)

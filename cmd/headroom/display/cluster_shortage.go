@@ -70,7 +70,7 @@ func FindMoment(shortage api.Shortage, now time.Time) time.Time {
 
 // selectShortages returns those in some states.
 func selectShortages(v *api.Overview, states ...api.ShortageState) []api.Shortage {
-	return slices.DeleteFunc(slices.Clone(v.ListShortages()), func(s api.Shortage) bool {
+	return slices.DeleteFunc(slices.Clone(v.Shortages), func(s api.Shortage) bool {
 		return !slices.Contains(states, s.State)
 	})
 }
@@ -119,7 +119,7 @@ func listBursts(v *api.Overview) (resources []api.Resource) {
 
 // noteShortages says in a host's row what its headline would.
 func noteShortages(v *api.Overview, now time.Time) (notes []Note) {
-	for _, shortage := range v.ListShortages() {
+	for _, shortage := range v.Shortages {
 		concern, state := Short, ""
 
 		switch shortage.State {

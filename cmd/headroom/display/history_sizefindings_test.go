@@ -33,7 +33,7 @@ func TestVMWithoutAdviceIsFineOrTooYoung(t *testing.T) {
 		"judged":            {api.SizeFindings{Judged: judged}, "Its size is fine"},
 		"young":             {api.SizeFindings{Judged: []string{}}, "Its size is not judged yet"},
 		"no balloon driver": {api.SizeFindings{Judged: judged, UnjudgedMemory: unjudged}, "Its number"},
-		"release 0.9.0":     {api.SizeFindings{}, ""},
+		"no findings yet":   {api.SizeFindings{}, ""},
 		"a host is missing": {api.SizeFindings{Judged: judged, Missing: []api.SilentHost{{}}}, ""},
 	} {
 		if got := ExplainNoSizeFinding(&c.found, vm); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {

@@ -13,7 +13,7 @@ func TestNotesOfHosts(t *testing.T) {
 	now := apitest.Noon
 	c := apitest.NewCluster(5)
 	busy := c.Hosts[0].Overview
-	busy.Contention = &api.Contention{At: now.Add(time.Hour)}
+	apitest.WithContention(busy, &api.Contention{At: now.Add(time.Hour)})
 	busy.Migrations = []api.Migration{{VMName: "web", To: "hv2"}, {VMName: "old", To: "hv3", Ended: &now}}
 	idle := c.Hosts[2].Overview
 	idle.Draining, idle.NotReady = true, []string{"no samples"}
@@ -40,10 +40,10 @@ func TestNotesOfHosts(t *testing.T) {
 func TestAHostIsFullOnlyIfThatIsMeasured(t *testing.T) {
 	now := apitest.Noon
 	for want, v := range map[string]api.Overview{
-		"CPU about to reach its limit":    {Contention: &api.Contention{At: now}},
-		"memory about to reach its limit": {Contention: &api.Contention{At: now, Resource: "memory"}},
-		"CPU reaches its limit in 50 s":   {Contention: &api.Contention{At: now.Add(50 * time.Second)}},
-		"CPU at its limit":                {Contention: &api.Contention{At: now, IsMeasured: true}},
+		"CPU about to reach its limit":    *apitest.WithContention(new(api.Overview), &api.Contention{At: now}),
+		"memory about to reach its limit": *apitest.WithContention(new(api.Overview), &api.Contention{At: now, Resource: "memory"}),
+		"CPU reaches its limit in 50 s":   *apitest.WithContention(new(api.Overview), &api.Contention{At: now.Add(50 * time.Second)}),
+		"CPU at its limit":                *apitest.WithContention(new(api.Overview), &api.Contention{At: now, IsMeasured: true}),
 		"network peak":                    {Loads: []api.PresentLoad{{Resource: api.ResourceNetwork, Demand: 2, Limit: 1}}},
 	} {
 		if got := noteShortages(&v, now)[0].Text; got != want {

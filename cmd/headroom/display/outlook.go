@@ -50,7 +50,7 @@ func DescribeOutlook(h api.Host) string {
 // ContentionCell is DescribeOutlook for a table. It also covers the next day, and what comes and goes.
 func ContentionCell(v *api.Overview) string {
 	var parts []string
-	for _, shortage := range v.ListShortages() {
+	for _, shortage := range v.Shortages {
 		switch shortage.State {
 		case api.ShortagePresent:
 			parts = append(parts, fmt.Sprintf("now (%s)", shortage.Resource))

@@ -137,10 +137,6 @@ func (c *Conductor) requestDrain(ctx context.Context, h *HostRecord) error {
 			return err
 		}
 		_, err = client.OrderDrain(ctx, request)
-		if errors.Is(err, api.ErrInvalid) && request.NoReturn { // an agent of 0.9.0 does not know that, so all its VMs return
-			request.NoReturn = false
-			_, err = client.OrderDrain(ctx, request)
-		}
 		if errors.Is(err, api.ErrInvalid) {
 			return newStop(Blocked, "%v", err)
 		}

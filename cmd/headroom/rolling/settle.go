@@ -131,7 +131,7 @@ func (c *Conductor) adoptGuests(ctx context.Context) (notes []string) {
 	hosts := c.listAwake()
 	errs := c.askEach(hosts, func(_ api.Member, client *api.Client) error { return client.AdoptGuests(ctx) })
 	for i, err := range errs {
-		if err != nil && !errors.Is(err, api.ErrNotFound) { // no guest may stay on a host with 0.9.0
+		if err != nil {
 			const note = "for a week, a drain of %s sends the guests that have stayed there to their old hosts: %v"
 			notes = append(notes, fmt.Sprintf(note, hosts[i].Name, err))
 		}

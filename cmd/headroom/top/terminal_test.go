@@ -32,7 +32,7 @@ func newScreen(hosts int) *terminal {
 		}
 	}
 	at := noon.Add(40 * time.Second)
-	c.Hosts[1].Overview.Contention = &api.Contention{At: at, Probability: 0.9}
+	apitest.WithContention(c.Hosts[1].Overview, &api.Contention{At: at, Probability: 0.9})
 	c.Hosts[1].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv2", To: "hv3", Started: noon, ContentionAt: &at}}
 	t := &terminal{screen: screen{now: noon}}
 	t.Update(tea.WindowSizeMsg{Width: 100, Height: 30})

@@ -14,7 +14,7 @@ import (
 // TestManyHosts: each host has a row, those that matter are in the verdict, and the page stays small.
 func TestManyHosts(t *testing.T) {
 	c := apitest.NewCluster(500)
-	c.Hosts[200].Overview.Contention = &api.Contention{At: apitest.Noon.Add(time.Hour), Probability: 0.8}
+	apitest.WithContention(c.Hosts[200].Overview, &api.Contention{At: apitest.Noon.Add(time.Hour), Probability: 0.8})
 	c.Hosts[300].Overview = nil
 	c.Hosts[400].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv401", To: "hv450", Started: apitest.Noon}}
 	body := newClusterBody(c, actions.Reach{Own: "hv1"}, apitest.Noon)

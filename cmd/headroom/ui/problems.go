@@ -61,7 +61,7 @@ func (s *Server) showProblems(r *http.Request) (page, error) {
 	}
 
 	isShort := func(h api.ClusterHost) bool {
-		return h.Overview != nil && slices.ContainsFunc(h.Overview.ListShortages(), api.Shortage.IsMeasured)
+		return h.Overview != nil && slices.ContainsFunc(h.Overview.Shortages, api.Shortage.IsMeasured)
 	}
 	if now := time.Now(); slices.ContainsFunc(c.Hosts, isShort) {
 		body.Shortage = display.NewHeadline(c, display.DescribeHosts(c, now), now).Verdict

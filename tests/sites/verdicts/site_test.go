@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/api/apitest"
 	"headroom/agent/simulated"
 	"headroom/tests/sites"
 	"headroom/tests/testutil/require"
@@ -40,7 +41,7 @@ func TestJudgeRefutesCalmAnswersAboutAnOverloadedHost(t *testing.T) {
 		j := NewJudge(s)
 		j.Pass(diagnosedTime)
 		j.checkStatus(h, api.Host{DemandCores: 6, CPUCores: 8})
-		j.checkClusterRow(h, &api.Overview{DemandCores: 4, Contention: &api.Contention{Resource: "cpu", IsMeasured: true}})
+		j.checkClusterRow(h, apitest.WithContention(&api.Overview{DemandCores: 4}, &api.Contention{Resource: "cpu", IsMeasured: true}))
 		j.checkHeadline(&api.Cluster{})
 		j.checkHealth(api.Health{})
 		j.checkSlots(h, []api.Slot{{Free: 1, Careful: new(0)}})
