@@ -159,7 +159,10 @@ func TestManyCallersOverbookNoHost(t *testing.T) {
 
 func TestDrainAndReturn(t *testing.T) {
 	t.Parallel()
-	for mode, says := range map[string]string{"auto": "web1 hv2 returned", "advise": "web1 hv2 advised"} {
+	for mode, bringBack := range map[string]clitest.CommandCase{
+		"auto":   {Command: "undrain --return", Code: cli.ExitOK, Says: "web1 hv2 returned"},
+		"advise": {Command: "undrain --return", Code: cli.ExitConflict, Says: "not all VMs have returned (web1)"},
+	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			c := startCapacityCluster(t, mode)
@@ -177,7 +180,7 @@ func TestDrainAndReturn(t *testing.T) {
 			c.awaitOutput(1, "reserve", "NOTE closing hv2 VM web1")
 			clitest.CheckCommands(t, c.on(1), []clitest.CommandCase{{Command: "drain --dry-run", Code: cli.ExitConflict,
 				Says: "hv1: the host is being drained"}})
-			clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{{Command: "undrain --return", Code: cli.ExitOK, Says: says}})
+			clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{bringBack})
 		})
 	}
 }

@@ -303,7 +303,8 @@ moved them again, and the command waits for them. The options of the drain apply
 local disks and shut-off guests return too. A VM returns if rules and capacity allow it and
 the added risk of contention does not exceed planner.move_price. With an operator certificate
 this works in every mode. Without one, a VM that is not in mode auto is listed as "advised",
-with the command that moves it.
+with the command that moves it. The exit code is 5 if a VM stays away or, without --json, is
+only advised.
 
 With --delete-source the other hosts delete the images that the returning VMs leave behind.
 That needs an operator certificate, because no host deletes a file at the request of another.`,

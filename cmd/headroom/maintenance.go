@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/cli"
 	"headroom/cmd/headroom/display"
+	"headroom/internal/names"
 	"headroom/internal/units"
 )
 
@@ -127,18 +127,46 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.printResult(r, func(w *tabwriter.Writer) {
-		if len(r.VMs) == 0 {
-			cli.WriteRow(w, c.findTarget().String()+" accepts VMs; no VMs are waiting to return from a drain")
-			return
+
+	if err := c.printResult(r, func(w *tabwriter.Writer) { c.writeReturn(w, r.VMs) }); err != nil {
+		return err
+	}
+	return c.requireReturns(r.VMs)
+}
+
+func (c *undrainCmd) writeReturn(w io.Writer, vms []api.ReturningVM) {
+	if len(vms) == 0 {
+		cli.WriteRow(w, c.findTarget().String()+" accepts VMs; no VMs are waiting to return from a drain")
+		return
+	}
+
+	cli.WriteRow(w, "VM", "FROM", "STATE", "WHY")
+	ids := c.findVMIDs()
+	for _, vm := range vms {
+		cli.WriteRow(w, ids.Label(vm.VM, vm.Name), vm.Host, string(vm.State), display.OrAbsent(vm.Reason))
+	}
+}
+
+// requireReturns fails if a guest that was asked for is still away. A script that reads the JSON migrates the advised
+// guests itself, as the playbook for upgrades does.
+func (c *undrainCmd) requireReturns(vms []api.ReturningVM) error {
+	var away []string
+	remedy := "remove the cause, and repeat the command"
+
+	for _, vm := range vms {
+		isAdvised := vm.State == api.ReturnAdvised
+		if vm.State == api.ReturnDone || vm.State == api.ReturnSkipped || isAdvised && c.json {
+			continue
 		}
-		cli.WriteRow(w, "VM", "FROM", "STATE", "WHY")
-		ids := c.findVMIDs()
-		for _, vm := range r.VMs {
-			cli.WriteRow(w, ids.Label(vm.VM, vm.Name), vm.Host, string(vm.State), display.OrAbsent(vm.Reason))
+
+		away = append(away, vm.Name)
+		if isAdvised && c.remoteAccess == nil {
+			remedy = "for the advised ones, run `headroom undrain --return --on HOST` where you have an operator certificate"
 		}
-		if c.remoteAccess == nil && slices.ContainsFunc(r.VMs, func(vm api.ReturningVM) bool { return vm.State == api.ReturnAdvised }) {
-			cli.WriteRow(w, "Warning: the advised VMs have not returned. Run `headroom undrain --return --on HOST` where you have an operator certificate.")
-		}
-	})
+	}
+
+	if len(away) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: not all VMs have returned (%s): %s", api.ErrConflict, names.ListFew(away), remedy)
 }

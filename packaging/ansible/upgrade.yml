@@ -268,6 +268,7 @@
     - name: Ask the VMs back
       ansible.builtin.command: headroom undrain --return --json
       register: returning
+      failed_when: returning.rc not in [0, 5] or returning.rc == 5 and not returning.stdout   # 5 with a list: some VMs stay away
 
     - name: Move those back whose hosts wait for an operator
       ansible.builtin.command:
