@@ -97,6 +97,7 @@ type Agent struct {
 
 	// What is kept on this host.
 	state     *state.Host
+	statement *acceptance.Statement // nil: this host needs none
 	records   *records.Set
 	events    *events.Stream
 	admission *admission.Service

@@ -123,6 +123,7 @@ func (a *Agent) runServices(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { a.capacity.Failover.Run(ctx) })
 	running.Go(func() { a.failures.Run(ctx) })
+	running.Go(func() { a.findings.InheritStatement(ctx) })
 	running.Go(func() { a.maintenance.Drainer.Run(ctx) })
 	a.maintenance.Shutdown.ServePeers()
 	running.Go(func() { a.maintenance.Shutdown.WatchCeph(ctx) })

@@ -32,6 +32,10 @@ import (
 func (a *Agent) openState() (err error) {
 	o := &a.opts
 
+	if a.statement, err = acceptance.OpenStatement(o.Journal, o.Mesh != nil); err != nil {
+		return err
+	}
+
 	a.state, err = state.OpenHost(state.HostOptions{
 		ID:               o.ID,
 		Name:             o.Name,
@@ -283,9 +287,15 @@ func (a *Agent) openDriver() (_ *scheduler.Describer, err error) {
 		return nil, err
 	}
 
+	// A standalone host migrates nothing, and no tool manages a simulated guest.
+	if !a.driver.Traits().HidesTerraform || o.Mesh == nil || o.Simulated {
+		a.statement = nil
+	}
+
 	a.findings = acceptance.New(acceptance.Options{
 		ID:               o.ID,
 		Accepted:         accepted,
+		Statement:        a.statement,
 		Mesh:             o.Mesh,
 		Hosts:            a.hosts,
 		Files:            a.driver.Features().Files,
@@ -300,6 +310,7 @@ func (a *Agent) openDriver() (_ *scheduler.Describer, err error) {
 		State:           a.state,
 		Driver:          a.driver,
 		Accepted:        accepted,
+		Statement:       a.statement,
 		ParseDefinition: parseDefinition,
 	}, nil
 }

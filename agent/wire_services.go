@@ -251,6 +251,7 @@ func (a *Agent) buildScheduler(self peers.Self, describer *scheduler.Describer) 
 func (a *Agent) connectParts(self peers.Self, checker *health.Checker) {
 	a.state.Connect(state.Connection{
 		IsManaged:        a.driver.Traits().IsManaged,
+		WhyUnconfirmed:   func() string { return a.statement.FindHold().String() },
 		ListMigrations:   a.driver.Snapshot,
 		ListReservations: a.capacity.Reservations.ListHolds,
 		Contributors: []state.Contributor{

@@ -3,5 +3,5 @@
 // guests could not return here. Begin at Open and New.
 //
 // Only the operator's API adds an acceptance. What another host reports is shown, and can confirm an operator's
-// command, but never accepts anything.
+// command, but never accepts anything. The one exception is the Statement, which a host inherits when it joins a cluster.
 package acceptance

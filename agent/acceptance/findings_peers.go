@@ -45,6 +45,8 @@ type page[Item any] struct {
 	Next string `json:"next,omitempty"`
 	// Problem says why items may be missing.
 	Problem string `json:"problem,omitempty"`
+	// LacksStatement comes with the acceptances of a host that needs a Statement, and has none.
+	LacksStatement statementState `json:"lacks_statement,omitempty"`
 }
 
 // Serve lets other hosts ask for the findings and the acceptances of this one.
@@ -66,7 +68,12 @@ func (s *Service) answerGuests(ctx context.Context, _ planner.HostID, request pa
 
 func (s *Service) answerAcceptances(_ context.Context, _ planner.HostID, request pageRequest) (page[Record], error) {
 	records := slices.Collect(maps.Values(s.opts.Accepted.Records()))
-	return cutPage(records, request, func(r Record) string { return r.Finding }), nil
+	answer := cutPage(records, request, func(r Record) string { return r.Finding })
+
+	if state := s.opts.Statement.readState(); state != statementGiven {
+		answer.LacksStatement = state
+	}
+	return answer, nil
 }
 
 // answerJudge says for each claim whether this host permits it without an acceptance.

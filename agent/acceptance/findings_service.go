@@ -18,8 +18,10 @@ import (
 type Options struct {
 	ID       planner.HostID // of this host
 	Accepted *Findings
-	Mesh     cluster.Transport // nil: the host stands alone
-	Hosts    *cluster.Inventory
+	// Statement is nil if this host needs none.
+	Statement *Statement
+	Mesh      cluster.Transport // nil: the host stands alone
+	Hosts     *cluster.Inventory
 	// Files is nil if the platform's findings are the same on every host.
 	Files safety.FileJudge
 	// ListRunning returns the guests of the last inventory, or why there is none. It does not wait.

@@ -42,6 +42,19 @@ type TerraformAcceptances struct {
 	Silent []SilentHost `json:"silent"`
 }
 
+// UnmarkedRequest is the operator's statement that guests without a sign of Terraform may migrate.
+// A new cluster of libvirt or Incus only advises until it has that statement.
+type UnmarkedRequest struct {
+	Reason string `json:"reason,omitempty"` // for the audit log
+	// Remove takes the statement back.
+	Remove bool `json:"remove,omitempty"`
+}
+
+// UnmarkedGuests says whether a host has the statement of an UnmarkedRequest.
+type UnmarkedGuests struct {
+	MayMigrate bool `json:"may_migrate"`
+}
+
 var acceptanceRoutes = []route{{
 	pattern: "GET /findings", access: forReaders,
 	id: "findings", summary: "The findings of all guests of the cluster, with their state on each host",
@@ -70,6 +83,11 @@ var acceptanceRoutes = []route{{
 	id: "acceptTerraform", summary: "Let all guests that are now held for Terraform leave this host",
 	failures: []int{400, 409},
 	handler:  answerBody(useAcceptances, withContext(AcceptanceService.AcceptTerraform)),
+}, {
+	pattern: "POST /acceptances/unmarked", access: forOperators, audit: "accept-unmarked",
+	id: "acceptUnmarked", summary: "State that guests without a sign of Terraform may leave this host",
+	failures: []int{400, 409},
+	handler:  answerBody(useAcceptances, withContext(AcceptanceService.AcceptUnmarked)),
 }}
 
 // Acceptances lists the findings that are accepted on one host.
@@ -90,4 +108,9 @@ func (c *Client) RemoveAcceptance(ctx context.Context, req AcceptRequest) (Accep
 // AcceptTerraform accepts on one host all guests of the cluster that are held for Terraform. Later guests are not covered.
 func (c *Client) AcceptTerraform(ctx context.Context, req TerraformAcceptRequest) (TerraformAcceptances, error) {
 	return sendCommand[TerraformAcceptances](ctx, c, http.MethodPost, "/acceptances/terraform", req)
+}
+
+// AcceptUnmarked gives one host the statement on unmarked guests. Only hosts that join later inherit it.
+func (c *Client) AcceptUnmarked(ctx context.Context, req UnmarkedRequest) (UnmarkedGuests, error) {
+	return sendCommand[UnmarkedGuests](ctx, c, http.MethodPost, "/acceptances/unmarked", req)
 }

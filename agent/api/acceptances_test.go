@@ -23,3 +23,7 @@ func (*fakeSource) ListFindings(context.Context) (ClusterFindings, error) {
 func (*fakeSource) AcceptTerraform(context.Context, TerraformAcceptRequest) (TerraformAcceptances, error) {
 	return TerraformAcceptances{Acceptances: []Acceptance{testAcceptance}, Silent: []SilentHost{}}, nil
 }
+
+func (*fakeSource) AcceptUnmarked(context.Context, UnmarkedRequest) (UnmarkedGuests, error) {
+	return UnmarkedGuests{MayMigrate: true}, nil
+}

@@ -157,6 +157,7 @@ type AcceptanceService interface {
 	AcceptFinding(ctx context.Context, r AcceptRequest) (Acceptance, error)
 	RemoveAcceptance(ctx context.Context, r AcceptRequest) (Acceptance, error)
 	AcceptTerraform(ctx context.Context, r TerraformAcceptRequest) (TerraformAcceptances, error)
+	AcceptUnmarked(ctx context.Context, r UnmarkedRequest) (UnmarkedGuests, error)
 }
 
 // AuditService keeps the commands that operators have run.

@@ -13,6 +13,9 @@ const Guide = "/usr/share/doc/headroom/guide/terraform.md"
 // TerraformHint is the advice of an installation, and of a switch to mode auto. It is for the guests that show no sign, which headroom cannot hold.
 const TerraformHint = "If Terraform or Ansible manages guests, read " + Guide + ": their next run can recreate a migrated guest."
 
+// UnmarkedRemedy says how to make the statement that a new cluster of libvirt or Incus needs before its first migration.
+const UnmarkedRemedy = "prepare any such guests as " + Guide + " says, then run `headroom accept --unmarked`"
+
 // Consent is the word with which an owner lets a guest migrate. It has no dot after "headroom", because it is no rule.
 const Consent = "headroom-may-migrate"
 

@@ -163,6 +163,8 @@ type Traits struct {
 	CanPace bool
 	// WhyDisksStay is why no VM can take its disks along; empty: one can.
 	WhyDisksStay string
+	// HidesTerraform is true if Terraform leaves no sign on a guest by default, so that an operator has to vouch for them.
+	HidesTerraform bool
 }
 
 // Open makes a driver. Nothing runs before its Run.

@@ -87,7 +87,7 @@ func New() *Manager {
 
 // Traits describe Incus.
 func (m *Manager) Traits() driver.Traits {
-	return driver.Traits{Name: "incus", Address: m.socket, SetupTime: 5 * time.Second}
+	return driver.Traits{Name: "incus", Address: m.socket, SetupTime: 5 * time.Second, HidesTerraform: true}
 }
 
 // Features let the driver restart containers.

@@ -142,6 +142,7 @@ func (d *Driver) Traits() driver.Traits {
 	c := &d.agent.Config().Libvirt
 	t := driver.Traits{Name: platformName, Address: redact.URL(hypervisor.ResolveURI(c.URI)), CarriesCopies: c.MigrateURI == ""}
 	t.CanPace = !strings.HasPrefix(t.Address, "xen") // libxl takes no speed limit
+	t.HidesTerraform = true
 
 	copiesDisks := d.transfers != nil && t.CarriesCopies
 	if d.isSimulated() {

@@ -24,6 +24,8 @@ type Describer struct {
 	State    *state.Host
 	Driver   driver.Driver
 	Accepted *acceptance.Findings // nil in an assessment
+	// Statement is nil if this host needs none.
+	Statement *acceptance.Statement
 	// ParseDefinition reads the XML of a VM that does not run yet.
 	ParseDefinition func(xml string) (platform.Domain, error)
 }

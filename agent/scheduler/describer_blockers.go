@@ -25,7 +25,7 @@ func (d *Describer) listBlockers(v *vms.VM) blocker.List {
 		}
 	}
 
-	list = list.Add(acceptance.HoldForTerraform(dom, d.Accepted))
+	list = list.Add(acceptance.HoldForTerraform(dom, d.Accepted), d.Statement.FindHold())
 	if dom.State == platform.ShutOff { // the others concern a guest that runs
 		return list
 	}

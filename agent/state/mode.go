@@ -41,9 +41,18 @@ func (h *Host) findSetMode(s *settings) planner.Mode {
 	return s.policy.Mode
 }
 
+// whyAdviseOnly says why no higher mode takes effect; empty: it does.
+func (h *Host) whyAdviseOnly() string {
+	if why := h.Info().AdviseOnly; why != "" || h.connection.WhyUnconfirmed == nil {
+		return why
+	}
+
+	return h.connection.WhyUnconfirmed()
+}
+
 // FindLoweredMode returns nil while the mode that was set is in effect.
 func (h *Host) FindLoweredMode() *api.LoweredMode {
-	set, cause := h.findSetMode(h.settings.Load()), h.Info().AdviseOnly
+	set, cause := h.findSetMode(h.settings.Load()), h.whyAdviseOnly()
 	if cause == "" || set == planner.ModeAdvise {
 		return nil
 	}
@@ -68,7 +77,7 @@ func (h *Host) SetMode(mode string) error {
 	configured := &h.Config().Agent
 	next := modeOverride{Mode: planner.Mode(mode), Replaces: configured.Mode}
 	isReset := mode == api.ModeReset || mode == configured.Mode
-	adviseOnly := h.Info().AdviseOnly
+	adviseOnly := h.whyAdviseOnly()
 	switch {
 	case !isReset && !slices.Contains([]planner.Mode{planner.ModeAdvise, planner.ModeApprove, planner.ModeAuto}, next.Mode):
 		return fmt.Errorf("%w: mode %.20q: give advise, approve, auto or reset", api.ErrInvalid, mode)

@@ -22,7 +22,9 @@ func NewContributor(add func(*planner.Host)) Contributor {
 // Connection is what a Host needs of the parts that are built after it.
 type Connection struct {
 	// IsManaged is as in the driver's traits.
-	IsManaged      bool
+	IsManaged bool
+	// WhyUnconfirmed says which statement of the operator migrations wait for; empty: none.
+	WhyUnconfirmed func() string
 	ListMigrations func() migration.Snapshot
 	// Contributors are called in this order.
 	Contributors     []Contributor

@@ -47,7 +47,7 @@ func (h *Host) Policy() planner.Policy {
 	}
 
 	p.Mode = h.findSetMode(s)
-	if h.Info().AdviseOnly != "" {
+	if h.whyAdviseOnly() != "" {
 		p.Mode = planner.ModeAdvise
 	}
 

@@ -27,6 +27,7 @@ type installCmd struct {
 	network                netip.Prefix
 	dryRun, yes            bool
 	removes, purges        bool
+	acceptsUnmarked        bool
 
 	prompt   install.Prompt
 	sessions []*install.Session
@@ -34,7 +35,8 @@ type installCmd struct {
 
 const installLong = `Install the Debian package on hosts, join them to a cluster, and issue your operator
 certificate. ` + install.TokenHelp + ` New hosts start
-in mode advise, and migrate nothing.
+in mode advise, and migrate nothing. For a new cluster of libvirt or Incus, the command asks
+for the statement of "headroom accept --unmarked". --yes does not make it.
 
 The command inspects all hosts, shows what it will change, and asks first. Repeat it after a
 failure, to add a host, or with a newer package to upgrade one host at a time. Members keep
@@ -80,6 +82,7 @@ func (c *installCmd) newCommand() *cobra.Command {
 		"`file` with the URL to which the hosts send notifications (default for hosts without one: that of an earlier run)")
 	f.StringVar(&c.operator, "operator", "", "`name` in your certificate (default: your user name)")
 	f.StringVar(&c.sshConfig, "ssh-config", "", "`file` to use instead of ~/.ssh/config")
+	f.BoolVar(&c.acceptsUnmarked, "accept-unmarked", false, "state that Terraform and Ansible manage no guest, or only prepared ones")
 	f.BoolVar(&c.removes, "remove", false, "remove headroom from the hosts, and keep its settings and history")
 	f.BoolVar(&c.purges, "purge", false, "with --remove, also delete the settings and the history")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan, and change nothing")
@@ -108,6 +111,9 @@ func (c *installCmd) installHosts(ctx context.Context, targets []string) error {
 	if err != nil {
 		return err
 	}
+	if c.acceptsUnmarked {
+		plan.AddStatement()
+	}
 	access.isDue = access.isDue || plan.HasStep(install.StepJoin) // the file lists the hosts' addresses
 	if err := plan.Describe(c.textOutput(), readVersion().Version); err != nil {
 		return err
@@ -116,7 +122,7 @@ func (c *installCmd) installHosts(ctx context.Context, targets []string) error {
 		cli.WriteRow(c.textOutput(), "Issue an operator certificate to "+access.operator.Name+", in "+access.path+".")
 	}
 	if !c.dryRun {
-		if err := c.applyPlan(ctx, cluster, plan, access); err != nil {
+		if err := c.applyPlan(ctx, cluster, &plan, access); err != nil {
 			return err
 		}
 	}
@@ -208,10 +214,23 @@ func (c *installCmd) closeSessions() {
 	}
 }
 
-func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, plan install.Plan, access operatorAccess) error {
+// confirmPlan asks whether to go on, and for the statement that a new cluster needs.
+func (c *installCmd) confirmPlan(ctx context.Context, plan *install.Plan) error {
+	if err := c.prompt.Confirm(ctx); err != nil || !plan.NeedsStatement() {
+		return err
+	}
+
+	isGiven, err := c.prompt.AskForStatement(ctx)
+	if isGiven {
+		plan.AddStatement()
+	}
+	return err
+}
+
+func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, plan *install.Plan, access operatorAccess) error {
 	hasChanges := access.isDue || plan.HasStep(install.StepInstall, install.StepUpgrade, install.StepToken, install.StepNotify)
 	if hasChanges && !c.yes {
-		if err := c.prompt.Confirm(ctx); err != nil {
+		if err := c.confirmPlan(ctx, plan); err != nil {
 			return err
 		}
 	}
@@ -224,7 +243,9 @@ func (c *installCmd) applyPlan(ctx context.Context, cluster install.Cluster, pla
 		return fmt.Errorf("the installation is incomplete; fix the cause, and repeat the command:\n%w", err)
 	}
 	cli.WriteRow(out, "Done: all named hosts are in cluster "+cluster.Name+".")
-	if plan.HasStep(install.StepJoin) {
+	if plan.NeedsStatement() {
+		cli.WriteRow(out, "No guest migrates yet, because Terraform or Ansible may manage some: "+api.UnmarkedRemedy+".")
+	} else if plan.HasStep(install.StepJoin) && !plan.HasStep(install.StepUnmarked) {
 		cli.WriteRow(out, api.TerraformHint)
 	}
 	if plan.HasStep(install.StepNotify) {

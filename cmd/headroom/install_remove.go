@@ -22,7 +22,7 @@ func (c *installCmd) checkUsage(cmd *cobra.Command, targets []string) error {
 	if c.purges && !c.removes {
 		return fmt.Errorf("%w: --purge needs --remove", cli.ErrUsage)
 	}
-	for _, flag := range []string{"package", "dir", "cluster", "network", "settings", "notify-url-file", "operator"} {
+	for _, flag := range []string{"package", "dir", "cluster", "network", "settings", "notify-url-file", "operator", "accept-unmarked"} {
 		if c.removes && cmd.Flags().Changed(flag) {
 			return fmt.Errorf("%w: --%s has no effect with --remove: leave it out", cli.ErrUsage, flag)
 		}

@@ -24,7 +24,7 @@ const (
 	Stalled       Code = "stalled"        // its aborted migration has not ended
 	CopyMemory    Code = "copy_memory"    // its copy would make more memory resident than the host has free
 	Planned       Code = "planned"        // an earlier step of a plan migrates it; only plans have this code
-	AdviseOnly    Code = "advise_only"    // headroom lacks the privilege; the planner's migrations become advice
+	AdviseOnly    Code = "advise_only"    // headroom lacks a permission; the planner's migrations become advice
 	Held          Code = "held"           // the platform gives a reason to put optional migrations off
 	Balancer      Code = "balancer"       // the platform's own balancer may move it, and would undo the planner's migrations
 	NoFailover    Code = "no_failover"    // it can migrate, but could not be restarted elsewhere

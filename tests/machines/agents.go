@@ -59,8 +59,16 @@ func (g *Group) JoinAgentsWith(ctx context.Context, settings string) error {
 		if err := m.joinCluster(ctx, strings.TrimSpace(token)); err != nil {
 			return err
 		}
+		if err := m.acceptUnmarked(ctx); err != nil {
+			return err
+		}
 		return m.WaitReady(ctx)
 	})
+}
+
+// acceptUnmarked makes the statement that a new cluster needs. The last release has no such command.
+func (m *Machine) acceptUnmarked(ctx context.Context) error {
+	return m.RunQuietly(ctx, "if headroom accept --help | grep -q -e --unmarked; then headroom accept --unmarked; fi")
 }
 
 // joinCluster runs `headroom join`. An emulated machine that is busy can take longer for a handshake than the

@@ -57,7 +57,7 @@ func (w workstation) waitFor(t *testing.T, command string) {
 func (w workstation) checkInstall(t *testing.T, succeeds bool, want string) {
 	t.Helper()
 	began := time.Now()
-	out, err := w.runCommand(t.Context(), "echo y | headroom install root@hv1 root@hv2 --ssh-config ssh_config "+
+	out, err := w.runCommand(t.Context(), "yes | headroom install root@hv1 root@hv2 --ssh-config ssh_config "+
 		"--cluster machines --operator ann --settings common.toml --package '"+findPackage(t)+"'")
 	t.Logf("after %v:\n%s", time.Since(began).Round(time.Second), out)
 	if (err == nil) != succeeds || !regexp.MustCompile("(?s)"+want).MatchString(out) || strings.Contains(out, "headroom1-") {
@@ -98,6 +98,7 @@ func installOverSSH(t *testing.T, g *machines.Group) workstation {
 	w.checkInstall(t, false, "hv2 is in the cluster.*repeat the command.*read-only file system")
 
 	run(t, hv1, "systemctl is-active headroom && umount -l /etc/headroom") // the package alone has started the agent
+	// hv1 inherits the statement on unmarked guests, which hv2 has got in the second run.
 	w.checkInstall(t, true, `hv1 +\S+ +join in mode advise\n.*Use the cluster machines.*Done`)
 	run(t, hv1, "grep -x '# mine' /etc/headroom/headroom.toml")
 	w.waitFor(t, "headroom status --credentials .config/headroom/operator.pem | grep -c 'alive.*advise' | grep -x 2")

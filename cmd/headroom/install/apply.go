@@ -23,6 +23,8 @@ var packageScript string
 
 const (
 	installedProgram = "/usr/bin/headroom"
+	// askAgent begins a command to a host's own agent, also if root has an operator certificate there.
+	askAgent         = installedProgram + " --json --socket /run/headroom/headroom.sock"
 	maxParallelHosts = 8
 	// gossipTimeout is how long the hosts may take to learn of each other.
 	gossipTimeout = 90 * time.Second
@@ -150,6 +152,8 @@ func (i *installer) runStep(ctx context.Context, h HostPlan, step Step) error {
 		return i.upgradePackage(ctx, h)
 	case StepNotify:
 		return i.notify.setOnHost(ctx, h.host.session, installedProgram)
+	case StepUnmarked:
+		return giveStatement(ctx, h.host.session)
 	case StepRole:
 		return extendRole(ctx, h.host.session)
 	case StepToken:
@@ -197,7 +201,7 @@ func (i *installer) printProgress(h HostPlan, text string) {
 func (p Plan) awaitMembers(ctx context.Context, h HostPlan) error {
 	deadline := time.Now().Add(gossipTimeout)
 	for {
-		out, err := h.host.session.runScript(ctx, installedProgram+" --json --socket /run/headroom/headroom.sock members", nil)
+		out, err := h.host.session.runScript(ctx, askAgent+" members", nil)
 		if err == nil {
 			err = p.checkMembers([]byte(out))
 		}

@@ -72,6 +72,8 @@ func (h HostPlan) describeStep(step Step) string {
 		return "upgrade " + h.host.version + " to " + h.deb.Version
 	case step == StepRole:
 		return "add Pool.Audit to the role " + readRole
+	case step == StepUnmarked:
+		return "let unmarked guests migrate"
 	case step == StepToken:
 		return "create an API token"
 	case step == StepNotify && h.host.settings.Events.NotifyURLFile != "":

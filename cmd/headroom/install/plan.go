@@ -32,6 +32,8 @@ const (
 	StepRole    Step = "role"
 	StepJoin    Step = "join"
 	StepNotify  Step = "notify"
+	// StepUnmarked gives the statement that guests without a sign of Terraform may migrate.
+	StepUnmarked Step = "unmarked"
 )
 
 // HostPlan is what one host lacks.

@@ -22,21 +22,40 @@ type Prompt struct {
 	In           io.Reader
 	Out          io.Writer
 	lastPassword string
+	// answers keeps what a pipe has delivered for the next question.
+	answers *bufio.Reader
 }
 
 // Confirm fails unless the answer is yes.
 func (p *Prompt) Confirm(ctx context.Context) error {
-	fmt.Fprint(p.Out, "\nContinue? [y/N] ")
-	return cli.RunUntilInterrupted(ctx, func() error {
-		line, err := bufio.NewReader(io.LimitReader(p.In, maxAnswer)).ReadString('\n')
-		if err != nil {
+	isYes, err := p.askYesOrNo(ctx, "Continue?")
+	if err == nil && !isYes {
+		return errors.New("nothing was changed: answer y, or add --yes")
+	}
+	return err
+}
+
+// askYesOrNo takes the end of the input for no. It fails only if it is interrupted.
+func (p *Prompt) askYesOrNo(ctx context.Context, question string) (bool, error) {
+	if p.answers == nil {
+		p.answers = bufio.NewReader(io.LimitReader(p.In, maxAnswer))
+	}
+	fmt.Fprint(p.Out, "\n"+question+" [y/N] ")
+
+	var line string
+	err := cli.RunUntilInterrupted(ctx, func() error {
+		var errRead error
+		if line, errRead = p.answers.ReadString('\n'); errRead != nil {
 			fmt.Fprintln(p.Out)
-		}
-		if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
-			return errors.New("nothing was changed: answer y, or add --yes")
 		}
 		return nil
 	})
+	if err != nil {
+		return false, err
+	}
+
+	answer := strings.ToLower(strings.TrimSpace(line))
+	return answer == "y" || answer == "yes", nil
 }
 
 // AskPassword reads a password for sudo without showing it. No host gets the password of another unless the user says so.

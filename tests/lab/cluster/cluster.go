@@ -190,6 +190,9 @@ func (n *Node) StartUnder(ctx context.Context, command ...string) error {
 		return err
 	}
 
+	_, err = os.Stat(filepath.Join(n.dir, "data", "journal"))
+	isFirstStart := err != nil
+
 	agent := []string{n.Program, "agent", "--config", n.configPath()}
 	cmd := n.Host.Command(context.WithoutCancel(ctx), slices.Concat(n.Wrapper, command, dropPrivileges, agent)...)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -204,7 +207,20 @@ func (n *Node) StartUnder(ctx context.Context, command ...string) error {
 	n.mu.Lock()
 	n.cmd, n.done = cmd, done
 	n.mu.Unlock()
-	return n.awaitReady(ctx, done)
+
+	if err := n.awaitReady(ctx, done); err != nil || !isFirstStart {
+		return err
+	}
+	return n.acceptUnmarked(ctx)
+}
+
+// acceptUnmarked makes the statement that a new cluster needs, unless the agent is standalone or of the last release.
+func (n *Node) acceptUnmarked(ctx context.Context) error {
+	_, err := n.Client.AcceptUnmarked(ctx, api.UnmarkedRequest{})
+	if errors.Is(err, api.ErrConflict) || errors.Is(err, api.ErrNotFound) {
+		return nil
+	}
+	return err
 }
 
 // PID returns that of the agent, which must be running.
