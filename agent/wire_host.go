@@ -262,6 +262,7 @@ func (a *Agent) openDriver() (_ *scheduler.Describer, err error) {
 		Cluster:    a.cluster,
 		Hosts:      a.hosts,
 		Accepted:   accepted,
+		UpgradedAt: a.statement.UpgradedAt(),
 		Mesh:       o.Mesh,
 		ReadStatus: o.Host.Status,
 		SpareCores: func() float64 { return a.state.Published().CountSpareCores() },

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/safety"
 	"headroom/internal/finding"
 	"headroom/internal/shell"
 	"headroom/planner"
@@ -66,6 +67,7 @@ func (f *Findings) Accept(request api.AcceptRequest, report changeReport) (api.A
 		return api.Acceptance{}, err
 	}
 
+	records[0].NotTerraform = request.NotTerraform
 	err = f.storeRecords(records, request.Reason)
 	return records[0].Acceptance, err
 }
@@ -233,14 +235,14 @@ func (f *Findings) Remove(request api.AcceptRequest, report changeReport) (api.A
 	})
 }
 
-// removeKind ends the acceptances of all findings of a kind, and returns them.
-func (f *Findings) removeKind(kind finding.Kind) ([]api.Acceptance, error) {
+// removeConsents ends the acceptances of the guests of Terraform, and returns them.
+func (f *Findings) removeConsents() ([]api.Acceptance, error) {
 	f.changing.Lock()
 	defer f.changing.Unlock()
 
 	removed := []api.Acceptance{}
 	for _, acceptance := range f.List() {
-		if finding.ID(acceptance.Finding).Kind() == kind {
+		if finding.ID(acceptance.Finding).Kind() == safety.Terraform && !acceptance.NotTerraform {
 			removed = append(removed, acceptance)
 		}
 	}

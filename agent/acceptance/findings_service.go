@@ -62,6 +62,9 @@ func (s *Service) refreshBlockers() {
 func (s *Service) AcceptFinding(ctx context.Context, request api.AcceptRequest) (api.Acceptance, error) {
 	defer s.refreshBlockers()
 
+	if err := s.nameHold(ctx, &request); err != nil {
+		return api.Acceptance{}, err
+	}
 	if !isFindingID(request.Finding) {
 		return s.opts.Accepted.Accept(request, changeReport{})
 	}
@@ -71,6 +74,10 @@ func (s *Service) AcceptFinding(ctx context.Context, request api.AcceptRequest) 
 // RemoveAcceptance ends an acceptance. A guest that has already arrived stays.
 func (s *Service) RemoveAcceptance(ctx context.Context, request api.AcceptRequest) (api.Acceptance, error) {
 	defer s.refreshBlockers()
+
+	if err := s.nameHold(ctx, &request); err != nil {
+		return api.Acceptance{}, err
+	}
 
 	removed, err := s.opts.Accepted.Remove(request, changeReport{})
 	if !errors.Is(err, api.ErrNotFound) && !errors.Is(err, api.ErrInvalid) {

@@ -23,7 +23,7 @@ func HoldForTerraform(dom *platform.Domain, acceptances *Findings) blocker.Block
 		return blocker.Blocker{}
 	}
 
-	found, _ := identifyFinding(planner.VMID(dom.ID), dom.Name, terraformClaim)
+	found := identifyHold(planner.VMID(dom.ID), dom.Name)
 	if _, isAccepted := acceptances.Records().Find(found); isAccepted {
 		return blocker.Blocker{}
 	}
@@ -33,8 +33,39 @@ func HoldForTerraform(dom *platform.Domain, acceptances *Findings) blocker.Block
 		return hold.WithRemedy("make its resource ignore the node, and " + dom.Terraform.HowToConsent)
 	}
 
-	command := fmt.Sprintf("headroom accept %s %s", shell.QuoteGuest(found.Guest, found.GuestID), found.ID)
-	return hold.WithRemedy(fmt.Sprintf("prepare it as %s says, then %s, or run `%s`", api.Guide, dom.Terraform.HowToConsent, command))
+	const remedy = "prepare it as %s says, then %s, or run `%s %s`; if it is not Terraform's, run `%[3]s --not-terraform`"
+	command := "headroom accept " + shell.QuoteGuest(found.Guest, found.GuestID)
+	return hold.WithRemedy(fmt.Sprintf(remedy, api.Guide, dom.Terraform.HowToConsent, command, found.ID))
+}
+
+func identifyHold(guestID planner.VMID, guest string) guestFinding {
+	found, _ := identifyFinding(guestID, guest, terraformClaim) // the claim is well-formed
+	return found
+}
+
+// DeniesTerraform reports whether an operator has stated that a guest with a sign is not Terraform's.
+func (f *Findings) DeniesTerraform(dom *platform.Domain) bool {
+	if dom.Terraform.FindHoldingSign() == "" {
+		return false
+	}
+
+	record, _ := f.Records().Find(identifyHold(planner.VMID(dom.ID), dom.Name))
+	return record.NotTerraform
+}
+
+// nameHold completes a request with NotTerraform. It stands for the guest's hold, and for no other finding.
+func (s *Service) nameHold(ctx context.Context, request *api.AcceptRequest) error {
+	if !request.NotTerraform {
+		return nil
+	}
+
+	guestID := s.gatherReport(ctx, request.Guest).GuestID
+	if guestID == "" {
+		return fmt.Errorf("guest %.80q: %w, or not the only one with that name: give its UUID", request.Guest, api.ErrNotFound)
+	}
+
+	request.Finding = string(identifyHold(guestID, request.Guest).ID)
+	return nil
 }
 
 // ListHeldForTerraform returns the names of the guests that have that blocker.
@@ -52,7 +83,7 @@ func (s *Service) AcceptTerraform(ctx context.Context, request api.TerraformAcce
 	defer s.refreshBlockers()
 
 	if request.Remove {
-		removed, err := s.opts.Accepted.removeKind(safety.Terraform)
+		removed, err := s.opts.Accepted.removeConsents()
 		return api.TerraformAcceptances{Acceptances: removed, Silent: []api.SilentHost{}}, err
 	}
 

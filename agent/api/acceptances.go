@@ -19,6 +19,8 @@ type Acceptance struct {
 	Description string    `json:"description,omitempty"`
 	Reason      string    `json:"reason,omitempty"`
 	At          time.Time `json:"at"`
+	// NotTerraform is true if the operator has stated that Terraform does not manage the guest, despite its signs.
+	NotTerraform bool `json:"not_terraform,omitempty"`
 }
 
 // AcceptRequest names a guest and a finding as a refusal has printed them.
@@ -26,6 +28,8 @@ type AcceptRequest struct {
 	Guest   string `json:"guest"`
 	Finding string `json:"finding"`
 	Reason  string `json:"reason,omitempty"`
+	// NotTerraform states that Terraform does not manage the guest. The finding is then that of its hold, and may be empty.
+	NotTerraform bool `json:"not_terraform,omitempty"`
 }
 
 // TerraformAcceptRequest concerns all guests that are held for Terraform.

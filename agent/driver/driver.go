@@ -182,7 +182,8 @@ type Agent struct {
 	Cluster    *peers.Cluster
 	Hosts      *cluster.Inventory
 	Accepted   *acceptance.Findings
-	Mesh       Mesh // nil: the host stands alone
+	UpgradedAt time.Time // as in acceptance.Statement
+	Mesh       Mesh      // nil: the host stands alone
 	ReadStatus func() (host.Status, error)
 
 	// SpareCores returns the cores that no guest needs at this moment.

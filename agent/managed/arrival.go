@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -38,6 +40,8 @@ type arrival struct {
 	Request    Request             `json:"order"`
 	// Space is reserved for as long as the lease lasts.
 	Space safety.SpaceNeed `json:"space,omitempty"`
+	// InheritedSigns are those of the source's record. They count only once the VM has come from there.
+	InheritedSigns platform.SignsDigest `json:"inherited_signs,omitempty"`
 }
 
 func (a *arrival) holder(vm planner.VMID) safety.Holder {
@@ -70,6 +74,7 @@ func (d *Driver) grantLease(from planner.HostID, ask *request, checked *admissio
 		Request: Request{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
 	a.Request.Method = ask.Method
 	a.Space = checked.space
+	a.InheritedSigns = cluster.CleanText(ask.InheritedSigns, cluster.MaxName)
 	r.Arrival = new(a)
 	r.HasTerraformUser = r.HasTerraformUser || ask.HasTerraformUser
 	r.PeakMiB = 0
@@ -168,6 +173,7 @@ func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state nego
 	d.ledger.Release(a.holder(vm))
 	if state == negotiate.DestOwned {
 		r.SentAway, r.HeldUntil = time.Time{}, time.Time{}
+		r.InheritedSigns = a.InheritedSigns
 		r.addMigration(a.Host, a.Migrations, time.Now())
 	} else {
 		_ = d.addWork(func(ctx context.Context) { d.findLeftover(ctx, vm, &a) }) // a host that is so busy does without

@@ -23,12 +23,12 @@ func openReleasedDriver(t *testing.T, journal *historytest.Journal) *Driver {
 func TestReleasedTerraformUser(t *testing.T) {
 	record := func(t *testing.T, journal *historytest.Journal) {
 		guest := platform.Domain{ID: "id-web", Terraform: platform.Terraform{HasUser: true}}
-		openReleasedDriver(t, journal).rememberTerraformUser(&guest)
+		openReleasedDriver(t, journal).rememberTerraform(&guest)
 	}
 
 	promised.ForEachJournal(t, "terraform-user.json", record, func(t *testing.T, journal *historytest.Journal) {
 		guest := platform.Domain{ID: "id-web"}
-		openReleasedDriver(t, journal).rememberTerraformUser(&guest)
+		openReleasedDriver(t, journal).rememberTerraform(&guest)
 
 		if guest.Terraform.FindHoldingSign() != platform.TerraformUser {
 			promised.ReportBroken(t, "that a user of Terraform has worked on a guest")

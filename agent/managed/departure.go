@@ -71,7 +71,7 @@ func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 		Migrations: r.Migrations}
 	ask.Method = m.Method
 	ask.IsMeasured = m.Domain.IsContainer()
-	ask.HasTerraformUser = r.HasTerraformUser
+	ask.HasTerraformUser, ask.InheritedSigns = r.HasTerraformUser, r.InheritedSigns
 	err := d.addWork(func(ctx context.Context) {
 		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])
 	})

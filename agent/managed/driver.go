@@ -48,6 +48,7 @@ type Driver struct {
 	mu      sync.Mutex
 	records map[planner.VMID]record   // as in the journal; guarded by mu
 	seen    map[planner.VMID]sighting // the VMs of the last list that have run here; guarded by mu
+	seenAt  time.Time                 // of that list; guarded by mu
 }
 
 // maxWaiting bounds the work and the vanished VMs that wait for Run.
@@ -67,7 +68,7 @@ func Open(m Manager, a driver.Agent) (*Driver, error) {
 		return nil, err
 	}
 	if user := d.features.Journal; user != nil {
-		if err := user.UseJournal(a.Journal); err != nil {
+		if err := user.UseJournal(a.Journal, a.UpgradedAt); err != nil {
 			return nil, err
 		}
 	}
@@ -94,6 +95,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	parts, ctx := errgroup.WithContext(ctx)
 	parts.Go(func() error { return d.manager.Run(ctx, d.newManagerAgent()) })
 	parts.Go(func() error { d.traceVanished(ctx); return nil })
+	parts.Go(func() error { d.trimRecords(ctx); return nil })
 	for {
 		select {
 		case <-ctx.Done():
@@ -164,7 +166,7 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 // completeDomain adds what a manager does not know. The caller holds d.mu.
 func (d *Driver) completeDomain(dom *platform.Domain, s sighting) {
 	dom.AppearedAt = s.appeared
-	d.rememberTerraformUser(dom)
+	d.rememberTerraform(dom)
 
 	// A host of another platform refuses this machine type.
 	dom.MachineType = d.Traits().Name

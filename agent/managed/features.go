@@ -2,6 +2,7 @@ package managed
 
 import (
 	"context"
+	"time"
 
 	"headroom/agent/ceph"
 	"headroom/agent/driver"
@@ -29,7 +30,7 @@ type Features struct {
 
 // JournalUser is for a manager that stores something of its own. UseJournal precedes all other calls of the driver.
 type JournalUser interface {
-	UseJournal(journal.Journal) error
+	UseJournal(j journal.Journal, upgradedAt time.Time) error
 }
 
 // TokenHolder is for a manager whose API takes a token, which outlives the host's certificate.

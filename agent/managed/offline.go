@@ -22,7 +22,7 @@ func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.D
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range guests {
-		d.rememberTerraformUser(&guests[i])
+		d.rememberTerraform(&guests[i])
 	}
 	return guests, err
 }

@@ -82,7 +82,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 			}
 		}
 	}
-	d.seen = seen
+	d.seen, d.seenAt = seen, asked
 	return domains, nil
 }
 

@@ -1,6 +1,7 @@
 package managed
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -16,8 +17,6 @@ import (
 const (
 	journalPrefix = "managed/"
 	recordVersion = 1
-	// maxRecords bounds the journal. The VM that was left alone for longest is forgotten first.
-	maxRecords = 4096
 	// maxMigrations is how many moves of a day are kept of a VM.
 	maxMigrations = 64
 	day           = 24 * time.Hour
@@ -44,6 +43,8 @@ type record struct {
 
 	// HasTerraformUser keeps platform.Terraform.HasUser, which the manager shows only on one host and for a time.
 	HasTerraformUser bool `json:"terraform_user,omitempty"`
+	// InheritedSigns keeps that field of platform.Terraform, for the same reason.
+	InheritedSigns platform.SignsDigest `json:"inherited_signs,omitempty"`
 
 	// CancelledBy is the operator who has cancelled the open Departure.
 	CancelledBy string `json:"cancelled_by,omitempty"`
@@ -96,7 +97,6 @@ func (d *Driver) saveRecord(vm planner.VMID, r record) error {
 		return fmt.Errorf("write the journal: %w; check the disk of the agent's data directory", err)
 	}
 	d.records[vm] = r
-	d.forgetOldest()
 	d.publishSnapshot()
 	return nil
 }
@@ -111,29 +111,17 @@ func (d *Driver) noteRecord(vm planner.VMID, r record) {
 	}
 }
 
-func (d *Driver) forgetOldest() {
-	if len(d.records) <= maxRecords {
-		return
-	}
-	var oldest planner.VMID
-	for vm, r := range d.records {
-		if r.Departure == nil && r.Arrival == nil && (oldest == "" || r.Changed.Before(d.records[oldest].Changed)) {
-			oldest = vm
-		}
-	}
-	if oldest != "" && d.agent.Journal.Delete(journalPrefix+string(oldest)) == nil {
-		delete(d.records, oldest)
-	}
-}
-
-// rememberTerraformUser stores that a user of Terraform has worked on a guest, or else adds what is stored. The caller holds d.mu.
-func (d *Driver) rememberTerraformUser(dom *platform.Domain) {
-	vm := planner.VMID(dom.ID)
+// rememberTerraform stores what the manager's log shows of a guest, or else adds what is stored. The caller holds d.mu.
+func (d *Driver) rememberTerraform(dom *platform.Domain) {
+	vm, found := planner.VMID(dom.ID), &dom.Terraform
 	r := d.records[vm]
-	if dom.Terraform.HasUser && !r.HasTerraformUser {
-		r.HasTerraformUser = true
+
+	found.HasUser = found.HasUser || r.HasTerraformUser
+	found.InheritedSigns = cmp.Or(found.InheritedSigns, r.InheritedSigns)
+	found.IsDenied = d.agent.Accepted.DeniesTerraform(dom)
+
+	if found.HasUser != r.HasTerraformUser || found.InheritedSigns != r.InheritedSigns {
+		r.HasTerraformUser, r.InheritedSigns = found.HasUser, found.InheritedSigns
 		d.noteRecord(vm, r)
 	}
-
-	dom.Terraform.HasUser = r.HasTerraformUser
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/driver"
+	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -51,6 +52,8 @@ type request struct {
 	Migrations []time.Time `json:"moves,omitempty"`
 	// HasTerraformUser is that of the VM's record, with kindReserve and kindMoved.
 	HasTerraformUser bool `json:"terraform_user,omitempty"`
+	// InheritedSigns are those of the VM's record, with kindReserve.
+	InheritedSigns platform.SignsDigest `json:"inherited_signs,omitempty"`
 	// HasMoved is the outcome, with kindEnd.
 	HasMoved bool `json:"has_moved,omitempty"`
 }

@@ -93,6 +93,8 @@ type Domain struct {
 	Volumes guestspec.Volumes `json:"-"`
 	// Alias is a second name for rules: the configured one if another guest has the same, or else one that no other guest has.
 	Alias string
+	// IsUnidentified is true for a shut-off guest whose settings could not be read, so that ID may not be its own.
+	IsUnidentified bool `json:"-"`
 	// Terraform says whether that program would replace the guest after a migration.
 	Terraform Terraform `json:"-"`
 	// IsUnderHA is true if the manager's HA carries out its migrations.

@@ -82,7 +82,8 @@ type Manager struct {
 	poolRules     poolRules
 	protection    protectionFacts
 	statistics    statisticsCache
-	terraformLog  managed.Cache[[]task]
+	terraformLog  managed.Cache[terraformTasks]
+	cloneLog      managed.Cache[[]clone]
 	statfsCalls   work.Locks
 	readings      managed.Poller[readings]
 	locator       host.DiskLocator
@@ -94,6 +95,8 @@ type Manager struct {
 	certificate atomic.Pointer[x509.Certificate]
 	// countedTwiceMiB is as in hamodel.Manager. An assessment sets it before it opens its agents.
 	countedTwiceMiB float64
+	// upgradedAt is as in driver.Agent. It is set before the manager runs.
+	upgradedAt time.Time
 
 	mu      sync.Mutex
 	details map[string]details // by Domain.ID; guarded by mu

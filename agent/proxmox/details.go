@@ -57,6 +57,8 @@ type details struct {
 	hasHistory bool
 	// creator is read once for each process of the guest.
 	creator creator
+	// inheritedSigns are as in platform.Terraform, and are read with creator.
+	inheritedSigns platform.SignsDigest
 	// These are only set for a container.
 	volumes containerVolumes
 	peak    memoryPeak

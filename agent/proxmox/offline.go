@@ -93,7 +93,10 @@ func (m *Manager) describeOffline(ctx context.Context, c *cluster, g *guest) (pl
 	if err == nil {
 		_ = m.addCreator(ctx, c.node, g, &d) // the details have the error
 	}
-	return m.newOfflineDomain(c, g, d), d.check
+
+	dom := m.newOfflineDomain(c, g, d)
+	dom.IsUnidentified = d.config == nil
+	return dom, d.check
 }
 
 // newOfflineDomain describes a guest that does not migrate live: a container, or a shut-off VM.

@@ -41,8 +41,9 @@ type poolRules struct {
 	stored *journal.Map[word, poolMember]
 }
 
-// UseJournal reads the members of pools that an earlier agent has seen.
-func (m *Manager) UseJournal(j journal.Journal) (err error) {
+// UseJournal reads the members of pools that an earlier agent has seen. upgradedAt is as in driver.Agent.
+func (m *Manager) UseJournal(j journal.Journal, upgradedAt time.Time) (err error) {
+	m.upgradedAt = upgradedAt
 	m.poolRules.stored, err = journal.OpenMap[word, poolMember](j, "pool-member/")
 	return err
 }

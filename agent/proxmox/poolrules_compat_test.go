@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/history/historytest"
@@ -15,7 +16,7 @@ func openReleasedPoolRules(t *testing.T, journal *historytest.Journal) *poolRule
 	t.Helper()
 
 	m := &Manager{}
-	if err := m.UseJournal(journal); err != nil {
+	if err := m.UseJournal(journal, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -23,6 +23,7 @@ func TestSignsOfTerraform(t *testing.T) {
 		tunedDisk    = "s:vm-100-disk-0,aio=native,backup=0,cache=none,discard=on,iothread=1,replicate=0,size=1G"
 		telmate      = `{"description":"Managed by Terraform.\n"}`
 		switches     = `"acpi":1,"template":0,"protection":0,"tablet":1`
+		console      = `"cmode":"tty","console":1,"cpulimit":"0","protection":0,"tty":2`
 	)
 	created := formatTask("qmcreate", "100", "terraform@pve!provider", 1000)
 	cloned := formatTask("qmclone", "900", "terraform@pve", 1000)
@@ -40,6 +41,10 @@ func TestSignsOfTerraform(t *testing.T) {
 		"switches of the web UI":  {config: `{"acpi":1,"protection":1,"tablet":0}`},
 		"disk":                    {config: `{"scsi0":"` + providerDisk + `"}`, want: platform.TerraformDefaults},
 		"disk of the web UI":      {config: `{"scsi0":"` + tunedDisk + `"}`},
+		"container":               {config: `{"template":0,` + console + `}`, want: platform.TerraformDefaults},
+		"clone of a container":    {config: "{" + console + "}", want: platform.TerraformDefaults},
+		"container of the web UI": {config: `{"cmode":"shell","console":0,"cpulimit":"2","protection":1,"tty":4}`},
+		"container of a script":   {config: `{"cmode":"tty","tty":2,"onboot":1,"protection":0}`},
 		"user":                    {tasks: created, want: platform.TerraformUser},
 		"token":                   {tasks: formatTask("qmstart", "100", "root@pam!OpenTofu", 1000), want: platform.TerraformUser},
 		"tag tofu":                {tags: "tofu", want: platform.TerraformTag},

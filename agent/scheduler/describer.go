@@ -74,7 +74,7 @@ func (d *Describer) describeVM(v *vms.VM) planner.VM {
 
 	p.IsUnderHA, p.CPUWeight = dom.IsUnderHA, v.CPUWeight
 	p.LacksFailback = dom.LacksFailback
-	p.HasTerraformSign = dom.Terraform.FindHoldingSign() != ""
+	p.HasTerraformSign = dom.Terraform.FindHoldingSign() != "" && !d.Accepted.DeniesTerraform(dom)
 	p.Alias, p.Backup = dom.Alias, dom.Backup
 	if dom.IsContainer() {
 		p.Method = planner.MethodRestart

@@ -25,6 +25,11 @@ func TestAcceptancesAreListedAndAudited(t *testing.T) {
 		{"accept --terraform", "No guest is held for Terraform.", false},
 		{"accept --terraform --remove", "No guest of Terraform was accepted.", false},
 		{"accept --terraform plex", "takes neither a guest", true},
+		{"accept web1 --not-terraform", "hv1 does not take web1 for a guest of Terraform.", false},
+		{"accept web1 --not-terraform --remove", "Removed the acceptance", false},
+		{"accept plex --not-terraform", "give its UUID", true},
+		{"accept --not-terraform", "takes one guest", true},
+		{"accept --unmarked plex", "takes no guest", true},
 		{"accept --remove plex " + id, "Removed the acceptance", false},
 		{"accept --remove plex " + id, "not found", true},
 	} {
