@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headroom/agent/api"
+	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/host"
 	"headroom/agent/migration"
@@ -49,6 +50,8 @@ type Driver struct {
 	records map[planner.VMID]record   // as in the journal; guarded by mu
 	seen    map[planner.VMID]sighting // the VMs of the last list that have run here; guarded by mu
 	seenAt  time.Time                 // of that list; guarded by mu
+	// terraformGuests are those that each other host has last named; guarded by mu.
+	terraformGuests map[planner.HostID][]planner.VMID
 }
 
 // maxWaiting bounds the work and the vanished VMs that wait for Run.
@@ -58,6 +61,7 @@ const maxWaiting = 256
 func Open(m Manager, a driver.Agent) (*Driver, error) {
 	d := &Driver{manager: m, features: m.Features(), agent: a, log: a.Logger.With("part", "migration"),
 		work: make(chan func(context.Context), maxWaiting), vanished: make(chan sighting, maxWaiting)}
+	d.terraformGuests = map[planner.HostID][]planner.VMID{}
 	d.ledger = safety.NewLedger(m.MeasurePool)
 	if estimator := d.features.Pools; estimator != nil {
 		d.ledger.Estimate = estimator.EstimatePool
@@ -91,11 +95,13 @@ func (d *Driver) Run(ctx context.Context) error {
 
 	if m := d.agent.Mesh; m != nil {
 		m.Handle(method, d.answerRequest)
+		cluster.Handle(m, methodTerraformGuests, d.receiveTerraformGuests)
 	}
 	parts, ctx := errgroup.WithContext(ctx)
 	parts.Go(func() error { return d.manager.Run(ctx, d.newManagerAgent()) })
 	parts.Go(func() error { d.traceVanished(ctx); return nil })
 	parts.Go(func() error { d.trimRecords(ctx); return nil })
+	parts.Go(func() error { d.shareTerraformGuests(ctx); return nil })
 	for {
 		select {
 		case <-ctx.Done():
@@ -166,6 +172,7 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 // completeDomain adds what a manager does not know. The caller holds d.mu.
 func (d *Driver) completeDomain(dom *platform.Domain, s sighting) {
 	dom.AppearedAt = s.appeared
+	d.addSharedTerraformUser(dom)
 	d.rememberTerraform(dom)
 
 	// A host of another platform refuses this machine type.

@@ -109,6 +109,10 @@ func listRecordedGuests(t *testing.T) (guests []recordedGuest) {
 			continue
 		}
 
+		if name == "config-hand-clone-of-terraform-template" { // only its task could release it, which is not recorded
+			continue
+		}
+
 		vmid, isTerraform := terraformConfigs[name]
 		if !isTerraform {
 			vmid = "100"

@@ -227,3 +227,41 @@ func TestOperatorStatesThatAGuestIsNotTerraforms(t *testing.T) {
 		s.expectHold("h0", "h1")
 	})
 }
+
+func TestHoldOutlastsAFailover(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.startCreatedVMs(1, nil, terraformUser)
+		time.Sleep(2 * time.Minute)
+
+		s.cutPower("h0")
+		time.Sleep(3 * time.Minute)
+		plan := s.statePoweredOff(api.PowerOffStatement{AcceptsTerraform: true})
+		s.expectStarts("vm100", plan.Commands)
+		time.Sleep(time.Minute)
+
+		node := s.guests[100].node
+		s.restartAgent(node)
+		if node == "h0" || !s.isHeld(node, "vm100") {
+			t.Errorf("vm100 is not held on %s", node)
+		}
+	})
+}
+
+func TestHoldFollowsAGuestThatIsMigratedWhileItsAgentIsStopped(t *testing.T) {
+	simulate(t, equalNodes[:2], func(s *simulation) {
+		s.startCreatedVMs(1, nil, terraformUser)
+		s.failOn(s.addGuest(101, "by-hand", nil))
+		time.Sleep(2 * time.Minute)
+
+		s.hosts["h0"].stopAgent()
+		s.change(func() {
+			s.startMigration(s.guests[100], "h1", "root@pam", false)
+			s.startMigration(s.guests[101], "h1", "root@pam", false)
+		})
+		s.expectNodes(3*time.Minute, "h1", "h1")
+
+		if !s.isHeld("h1", "vm100") || s.isHeld("h1", "by-hand") {
+			t.Error("h1 does not hold exactly the guest of Terraform")
+		}
+	})
+}
