@@ -54,12 +54,14 @@ func OpenStatement(store journal.Journal, isInCluster bool) (*Statement, error) 
 	if hasRunBefore && !exists {
 		record = statementRecord{State: statementGiven, UpgradedAt: time.Now().UTC()}
 	}
+
 	if !hasRunBefore || !isInCluster {
 		record.State = statementUndecided
 	}
 
 	stored.Edit(func(all map[string]statementRecord) { all[statementKey] = record })
 	_ = stored.Flush() // an agent must start on a full disk too; InheritStatement repeats the write
+
 	return &Statement{stored: stored}, nil
 }
 
@@ -73,7 +75,11 @@ func (s *Statement) FindHold() blocker.Blocker {
 		return blocker.Blocker{}
 	}
 
-	hold := blocker.New(blocker.AdviseOnly, "Terraform or Ansible may manage guests unnoticed, and can recreate a migrated one")
+	hold := blocker.New(
+		blocker.AdviseOnly,
+		"Terraform or Ansible may manage guests unnoticed, and can recreate a migrated one",
+	)
+
 	return hold.WithRemedy(api.UnmarkedRemedy)
 }
 
@@ -81,6 +87,7 @@ func (s *Statement) readState() statementState {
 	if s == nil {
 		return statementGiven
 	}
+
 	return s.stored.Load()[statementKey].State
 }
 

@@ -16,9 +16,15 @@ const inheritInterval = 2 * time.Second
 func (s *Service) AcceptUnmarked(_ context.Context, request api.UnmarkedRequest) (api.UnmarkedGuests, error) {
 	switch {
 	case s.opts.Mesh == nil:
-		return api.UnmarkedGuests{}, fmt.Errorf("%w: this host is standalone: add it to a cluster with `headroom join` first", api.ErrConflict)
+		return api.UnmarkedGuests{}, fmt.Errorf(
+			"%w: this host is standalone: add it to a cluster with `headroom join` first",
+			api.ErrConflict,
+		)
 	case s.opts.Statement == nil && request.Remove:
-		return api.UnmarkedGuests{}, fmt.Errorf("%w: this platform needs no statement: to stop migrations, use `headroom pause`", api.ErrConflict)
+		return api.UnmarkedGuests{}, fmt.Errorf(
+			"%w: this platform needs no statement: to stop migrations, use `headroom pause`",
+			api.ErrConflict,
+		)
 	case s.opts.Statement == nil:
 		return api.UnmarkedGuests{MayMigrate: true}, nil
 	}
@@ -27,11 +33,13 @@ func (s *Service) AcceptUnmarked(_ context.Context, request api.UnmarkedRequest)
 	if request.Remove {
 		state = statementMissing
 	}
+
 	if err := s.opts.Statement.setState(state); err != nil {
 		return api.UnmarkedGuests{}, err
 	}
 
 	s.opts.RefreshInventory()
+
 	return api.UnmarkedGuests{MayMigrate: !request.Remove}, nil
 }
 
@@ -82,5 +90,6 @@ func (s *Service) askForStatement(ctx context.Context) statementState {
 			return statementMissing
 		}
 	}
+
 	return state
 }

@@ -37,12 +37,14 @@ func TestStatementAcrossStarts(t *testing.T) {
 			if statement, err = OpenStatement(journal, isInCluster); err != nil {
 				t.Fatal(err)
 			}
+
 			writeOtherEntry()
 		}
 
 		if isGiven := statement.FindHold().Text == ""; isGiven != c.isGiven {
 			t.Errorf("%s: the statement is given: %v", name, isGiven)
 		}
+
 		if at := statement.UpgradedAt(); at.IsZero() == c.isUpgraded {
 			t.Errorf("%s: upgraded at %v", name, at)
 		}

@@ -45,7 +45,10 @@ func (d *Driver) shareTerraformGuests(ctx context.Context) {
 		maps.DeleteFunc(delivered, func(_ planner.HostID, last delivery) bool {
 			return time.Since(last.at) > reshareInterval || !slices.Equal(last.guests, guests)
 		})
-		uninformed := cluster.Filter(d.agent.Hosts.ListLivePeers(), func(h cluster.Host) bool { return delivered[h.ID].at.IsZero() })
+		uninformed := cluster.Filter(
+			d.agent.Hosts.ListLivePeers(),
+			func(h cluster.Host) bool { return delivered[h.ID].at.IsZero() },
+		)
 
 		for _, r := range cluster.CallAll[struct{}](ctx, d.agent.Mesh, uninformed, cluster.DefaultTimeout, methodTerraformGuests, guests) {
 			if r.Missing == nil {
@@ -67,11 +70,16 @@ func (d *Driver) listTerraformGuests() (guests []planner.VMID) {
 	}
 
 	slices.Sort(guests)
+
 	return guests
 }
 
 // receiveTerraformGuests replaces the list of another host.
-func (d *Driver) receiveTerraformGuests(_ context.Context, from planner.HostID, guests []planner.VMID) (struct{}, error) {
+func (d *Driver) receiveTerraformGuests(
+	_ context.Context,
+	from planner.HostID,
+	guests []planner.VMID,
+) (struct{}, error) {
 	isTooLong := func(vm planner.VMID) bool { return len(vm) > maxIDLength }
 	if len(guests) > maxRecords || slices.ContainsFunc(guests, isTooLong) {
 		return struct{}{}, fmt.Errorf("the list has more than %d guests, or an ID that is no UUID", maxRecords)
@@ -80,6 +88,7 @@ func (d *Driver) receiveTerraformGuests(_ context.Context, from planner.HostID, 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.terraformGuests[from] = guests
+
 	return struct{}{}, nil
 }
 

@@ -42,6 +42,7 @@ func (d *Driver) trimRecords(ctx context.Context) {
 		if err == nil && ctx.Err() == nil {
 			err = d.deleteOldestRecords(present, begun)
 		}
+
 		if err != nil {
 			d.log.Warn("the journal keeps the records of guests that are gone", "err", err)
 		}
@@ -59,6 +60,7 @@ func (d *Driver) addPresentGuests(ctx context.Context, present map[planner.VMID]
 		if guest.IsUnidentified {
 			return errors.New("the settings of " + guest.Name + " cannot be read")
 		}
+
 		present[planner.VMID(guest.ID)] = true
 	}
 
@@ -71,6 +73,7 @@ func (d *Driver) addPresentGuests(ctx context.Context, present map[planner.VMID]
 	for vm := range d.seen {
 		present[vm] = true
 	}
+
 	return nil
 }
 
@@ -86,10 +89,12 @@ func (d *Driver) deleteOldestRecords(present map[planner.VMID]bool, begun time.T
 		if present[vm] {
 			continue
 		}
+
 		if err := d.deleteSurplusRecord(vm, begun); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -107,6 +112,8 @@ func (d *Driver) deleteSurplusRecord(vm planner.VMID, begun time.Time) error {
 	if err := d.agent.Journal.Delete(journalPrefix + string(vm)); err != nil {
 		return err
 	}
+
 	delete(d.records, vm)
+
 	return nil
 }

@@ -52,6 +52,7 @@ func (m *Manager) findInheritedSigns(ctx context.Context, g *guest, config map[s
 	if !exists {
 		return ""
 	}
+
 	templateConfig, err := m.fetchConfig(ctx, string(template.Node), template.reference())
 	if err != nil {
 		return ""
@@ -61,6 +62,7 @@ func (m *Manager) findInheritedSigns(ctx context.Context, g *guest, config map[s
 	if slices.ContainsFunc(signs, func(s sign) bool { return !slices.Contains(inherited, s) }) {
 		return ""
 	}
+
 	return digestSigns(signs)
 }
 
@@ -77,6 +79,7 @@ func (m *Manager) findClone(ctx context.Context, g *guest, config map[string]wor
 	}
 
 	created, err := m.findCreation(ctx, g, config) // an earlier guest may have had the vmid
+
 	return clones[i], err == nil && clones[i].Ended >= created
 }
 
@@ -101,6 +104,7 @@ func (m *Manager) fetchClones(ctx context.Context) (clones []clone, _ error) {
 			}
 		}
 	}
+
 	slices.SortStableFunc(clones, func(a, b clone) int { return cmp.Compare(b.Ended, a.Ended) })
 
 	// Only a person's clone can release a guest, so the logs of older ones are not needed.
@@ -110,6 +114,7 @@ func (m *Manager) fetchClones(ctx context.Context) (clones []clone, _ error) {
 
 	known, _ := m.cloneLog.Last()
 	m.nameClones(ctx, clones, known)
+
 	return clones, nil
 }
 
@@ -141,5 +146,6 @@ func (m *Manager) fetchClonedVMID(ctx context.Context, t *task) (vmid word) {
 			vmid = word(match[1])
 		}
 	})
+
 	return vmid
 }

@@ -40,6 +40,7 @@ func listSigns(tags word, config map[string]word) (signs []sign) {
 	if config["template"] == "0" && (hasConsole || hasVMDefaults(config)) {
 		signs = append(signs, ownSign)
 	}
+
 	if hasConsole {
 		signs = append(signs, sign{kind: platform.TerraformDefaults, key: "console"})
 	}
@@ -49,6 +50,7 @@ func listSigns(tags word, config map[string]word) (signs []sign) {
 			signs = append(signs, sign{kind: platform.TerraformDefaults, key: key})
 		}
 	}
+
 	return signs
 }
 
@@ -62,6 +64,7 @@ func digestSigns(signs []sign) platform.SignsDigest {
 	for _, s := range signs {
 		fmt.Fprintf(hash, "%q %q\n", s.key, s.value)
 	}
+
 	return platform.SignsDigest(fmt.Sprintf("%.16x", hash.Sum(nil)))
 }
 
@@ -89,8 +92,10 @@ func hasContainerDefaults(config map[string]word) bool {
 		if config[key] == "" {
 			return false
 		}
+
 		statesDefault = statesDefault || config[key] == value
 	}
+
 	return statesDefault || config["template"] == "0"
 }
 
@@ -98,7 +103,10 @@ func hasContainerDefaults(config map[string]word) bool {
 // A clone by the provider has them only on the disks that its resource describes, or that its template has so.
 func hasDiskDefaults(disk string) bool {
 	isMissing := func(option string) bool { return findProperty(disk, option) == "" }
-	hasAllOptions := !slices.ContainsFunc([]string{"aio", "backup", "cache", "discard", "iothread", "replicate"}, isMissing)
+	hasAllOptions := !slices.ContainsFunc(
+		[]string{"aio", "backup", "cache", "discard", "iothread", "replicate"},
+		isMissing,
+	)
 	statesDefault := findProperty(disk, "replicate") == "1" || findProperty(disk, "backup") == "1"
 
 	return hasAllOptions && statesDefault

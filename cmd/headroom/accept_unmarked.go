@@ -17,10 +17,16 @@ func (c *acceptCmd) acceptUnmarked(ctx context.Context) error {
 	ask := func(client *api.Client, ctx context.Context) (api.UnmarkedGuests, error) {
 		result, err := client.AcceptUnmarked(ctx, request)
 		if errors.Is(err, api.ErrNotFound) {
-			err = fmt.Errorf("%w: its agent is too old for the statement, and migrates unmarked guests: %s", api.ErrConflict, api.UpgradeRemedy)
+			err = fmt.Errorf(
+				"%w: its agent is too old for the statement, and migrates unmarked guests: %s",
+				api.ErrConflict,
+				api.UpgradeRemedy,
+			)
 		}
+
 		return result, err
 	}
+
 	return showHosts(ctx, c.env, ask, c.writeUnmarkedGuests)
 }
 

@@ -24,7 +24,11 @@ func addUnvouchedHost(s *sites.Site, name string) *sites.Host {
 }
 
 // runNewCluster starts hv1 and hv2 in a new cluster. expect runs a command as an operator, and checks its outcome.
-func runNewCluster(t *testing.T, mode string, fn func(s *sites.Site, expect func(command string, code int, says string))) {
+func runNewCluster(
+	t *testing.T,
+	mode string,
+	fn func(s *sites.Site, expect func(command string, code int, says string)),
+) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	sites.Run(t, mode, func(s *sites.Site) {
 		addUnvouchedHost(s, "hv1").StartAgent()
@@ -70,6 +74,7 @@ func TestConfiguredModeAutoOnlyAdvisesUntilTheStatement(t *testing.T) {
 		for _, name := range busy {
 			s.Hosts[0].AddVM(sites.VMSpec{Name: name, VCPUs: 6, GiB: 4, Cores: 5, Mode: "auto"})
 		}
+
 		areApart := func() bool { return s.Where(busy[0]) != s.Where(busy[1]) }
 
 		time.Sleep(15 * time.Minute)

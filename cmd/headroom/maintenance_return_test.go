@@ -16,7 +16,9 @@ func TestReturnFailsWhileAGuestStaysAway(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 
 	sites.Run(t, "advise", func(s *sites.Site) {
-		home := s.AddHost(sites.HostSpec{Name: "hv1", Cores: 8, GiB: 32, VMs: []sites.VMSpec{{Name: "db", VCPUs: 2, GiB: 16}}})
+		home := s.AddHost(
+			sites.HostSpec{Name: "hv1", Cores: 8, GiB: 32, VMs: []sites.VMSpec{{Name: "db", VCPUs: 2, GiB: 16}}},
+		)
 		s.AddHost(sites.HostSpec{Name: "hv2", Cores: 8, GiB: 32})
 		s.WarmUp()
 

@@ -9,6 +9,8 @@ import (
 )
 
 // TestStatementOnUnmarkedGuests runs the command that the refusal advises.
+//
+//ci:commands
 func TestStatementOnUnmarkedGuests(t *testing.T) {
 	c := requireQuickCluster(t, nil)
 	home, other := c.Nodes[0], c.Nodes[1]

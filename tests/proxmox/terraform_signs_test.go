@@ -58,6 +58,7 @@ func TestContainerOfTheProviderStaysInADrain(t *testing.T) {
 		if len(plan.Moves) != 2 {
 			t.Fatalf("%+v", plan.Moves)
 		}
+
 		for _, m := range plan.Moves {
 			if stays := m.To == "" && strings.Contains(m.Reason, "Terraform"); stays != (m.Name == "dns") {
 				t.Errorf("%+v", m)
@@ -80,9 +81,14 @@ func TestHoldOutlastsChurn(t *testing.T) {
 		s.forgetTasksOf(terraformUser)
 		journal := s.hosts["h0"].journal
 		for i := range runners {
-			record := fmt.Appendf(nil, `{"version":1,"changed":%q,"terraform_user":true}`, time.Now().Format(time.RFC3339))
+			record := fmt.Appendf(
+				nil,
+				`{"version":1,"changed":%q,"terraform_user":true}`,
+				time.Now().Format(time.RFC3339),
+			)
 			s.failOn(journal.Put(fmt.Sprintf("managed/00000000-0000-4000-8000-%012d", i), record))
 		}
+
 		s.startAgent("h0")
 
 		s.failOn(s.addGuest(900, "runner", nil))
@@ -100,6 +106,7 @@ func TestHoldOutlastsChurn(t *testing.T) {
 			if strings.HasPrefix(key, "managed/") {
 				records++
 			}
+
 			return nil
 		}))
 		if records >= runners {
@@ -189,6 +196,7 @@ func TestUpgradeReleasesNoClone(t *testing.T) {
 			if strings.HasPrefix(key, "managed/") {
 				keys = append(keys, key)
 			}
+
 			return nil
 		}))
 		for _, key := range keys {
