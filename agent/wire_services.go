@@ -9,6 +9,7 @@ import (
 	"headroom/agent/capacity"
 	"headroom/agent/ceph"
 	"headroom/agent/config"
+	"headroom/agent/drbd"
 	"headroom/agent/failure"
 	"headroom/agent/health"
 	"headroom/agent/maintenance"
@@ -125,6 +126,7 @@ func (a *Agent) newShutdownOptions() maintenance.ShutdownOptions {
 		ListTasks:     a.driver.ListTasks,
 		IdentifyHost:  ceph.IdentifyThisHost,
 		ProbeCeph:     ceph.Probe,
+		ReadDRBD:      drbd.ReadResources,
 	}
 
 	if source := a.driver.Features().Ceph; source != nil {
@@ -134,6 +136,10 @@ func (a *Agent) newShutdownOptions() maintenance.ShutdownOptions {
 	if host, isReal := a.opts.Switch.(*power.Machine); isReal { // a simulated host serves no storage
 		options.ListServers = host.ListStorageServers
 		options.CephSources = append(options.CephSources, ceph.NewKeySource())
+
+		if !a.opts.Simulated { // the VMs of this machine are not those of a simulated hypervisor
+			options.ListVMProcesses = host.ListVMProcesses
+		}
 	}
 
 	return options

@@ -22,6 +22,7 @@ const (
 	ServerISCSI         ServerKind = "iSCSI"
 	ServerSMB           ServerKind = "SMB"
 	ServerNBD           ServerKind = "NBD"
+	ServerDRBD          ServerKind = "DRBD"
 )
 
 // prefixes begin the names of processes and kernel threads, which the kernel cuts to 15 bytes.
@@ -30,7 +31,7 @@ var prefixes = map[ServerKind][]string{
 	ServerCephAuxiliary: {"ceph-mgr", "radosgw"},
 	ServerNFS:           {"nfsd", "ganesha.nfsd"},
 	"Gluster":           {"glusterfsd"},
-	"DRBD":              {"drbd_w_", "drbd_s_", "drbd_r_"},
+	ServerDRBD:          {"drbd_w_", "drbd_s_", "drbd_r_"},
 	ServerISCSI:         {"iscsi_np", "tgtd", "iscsi-scstd"},
 	ServerSMB:           {"smbd", "ksmbd"},
 	ServerNBD:           {"nbd-server", "qemu-nbd"},
@@ -64,6 +65,8 @@ type StorageServer struct {
 	Clients []string
 	// IsIdle is true if the server is known to serve nobody at present.
 	IsIdle bool
+	// CephProcesses are those of ServerCeph.
+	CephProcesses []CephProcess
 }
 
 // ListStorageServers returns the running servers, sorted. root contains /proc, /sys and /var.

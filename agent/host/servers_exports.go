@@ -13,7 +13,7 @@ const nfsTable = "var/lib/nfs/etab"
 var standardPorts = map[ServerKind]uint16{ServerNFS: 2049, ServerISCSI: 3260, ServerSMB: 445, ServerNBD: 10809, ServerNVMe: 4420}
 
 func describeServer(root string, kind ServerKind, running []Process) StorageServer {
-	server := StorageServer{Kind: kind, Exports: listExports(root, kind)}
+	server := StorageServer{Kind: kind, Exports: listExports(root, kind), CephProcesses: listCephProcesses(running)}
 	standardPort, hasClients := standardPorts[kind]
 	if !hasClients {
 		return server

@@ -24,15 +24,15 @@ func TestListFindsOnlyServersOfThisHost(t *testing.T) {
 		isInContainer             bool
 		want                      string
 	}{
-		"an OSD":               {process: "ceph-osd", want: "[{Ceph [] [] false}]"},
+		"an OSD":               {process: "ceph-osd", want: "[{Ceph [] [] false []}]"},
 		"an installed package": {process: "ceph-crash", want: "[]"},
-		"NFS":                  {process: "nfsd", exports: "/srv\ta(rw)\n/srv\tb(rw)\n/iso\t*(ro)\n", want: "[{NFS [/iso /srv] [] false}]"},
+		"NFS":                  {process: "nfsd", exports: "/srv\ta(rw)\n/srv\tb(rw)\n/iso\t*(ro)\n", want: "[{NFS [/iso /srv] [] false []}]"},
 		"NFS without exports":  {process: "nfsd", want: "[]"},
-		"an unknown port":      {process: "iscsi_np", want: "[{iSCSI [] [] false}]"},
-		"no client":            {process: "tgtd", sockets: listener, want: "[{iSCSI [] [] true}]"},
-		"a client":             {process: "tgtd", sockets: listener + remoteClient, want: "[{iSCSI [] [10.2.2.10] false}]"},
-		"a former client":      {process: "tgtd", sockets: listener + formerClient, want: "[{iSCSI [] [] true}]"},
-		"a local client":       {process: "tgtd", sockets: listener + localClient, want: "[{iSCSI [] [] false}]"},
+		"an unknown port":      {process: "iscsi_np", want: "[{iSCSI [] [] false []}]"},
+		"no client":            {process: "tgtd", sockets: listener, want: "[{iSCSI [] [] true []}]"},
+		"a client":             {process: "tgtd", sockets: listener + remoteClient, want: "[{iSCSI [] [10.2.2.10] false []}]"},
+		"a former client":      {process: "tgtd", sockets: listener + formerClient, want: "[{iSCSI [] [] true []}]"},
+		"a local client":       {process: "tgtd", sockets: listener + localClient, want: "[{iSCSI [] [] false []}]"},
 		"a guest's server":     {process: "smbd", isInContainer: true, want: "[]"},
 	} {
 		root := t.TempDir()

@@ -22,8 +22,8 @@ const (
 	installKey    = "give the agent a read-only key in " + ceph.KeyringPath + ", as the Ceph guide says"
 )
 
-// judgeCeph also asks if no process was found, since daemons may run in containers.
-func (j *ShutdownJudge) judgeCeph(ctx context.Context, hasProcesses bool) api.ShutdownVerdict {
+// judgeCeph also asks if no process was found, since daemons may run in containers. server is nil then.
+func (j *ShutdownJudge) judgeCeph(ctx context.Context, server *host.StorageServer) api.ShutdownVerdict {
 	found, err := askFirst(j.opts.CephSources, func(source ceph.Source) (ceph.Assessment, error) {
 		question := ceph.Question{
 			Source: source, Self: j.opts.IdentifyHost(), Leaving: j.listLeavingPeers(ctx), Probe: j.opts.ProbeCeph, IsIdle: isDaemonIdle,
@@ -34,7 +34,7 @@ func (j *ShutdownJudge) judgeCeph(ctx context.Context, hasProcesses bool) api.Sh
 		j.hadCephDaemons.Store(len(found.Running) > 0)
 	}
 	verdict := api.ShutdownVerdict{CephDaemons: found.Running}
-	if !hasProcesses && !j.hadCephDaemons.Load() {
+	if server == nil && !j.hadCephDaemons.Load() {
 		return verdict
 	}
 
@@ -45,8 +45,11 @@ func (j *ShutdownJudge) judgeCeph(ctx context.Context, hasProcesses bool) api.Sh
 		}
 		verdict.Obstacles = append(verdict.Obstacles, describeHarm(harm, &found))
 	}
-	if err != nil || len(found.Running) == 0 {
+	switch {
+	case err != nil:
 		verdict.Obstacles = append(verdict.Obstacles, describeMissingAnswer(err))
+	case server != nil:
+		verdict.Obstacles = append(verdict.Obstacles, judgeOtherClusters(server.CephProcesses, found.Running)...)
 	}
 	verdict.Obstacles = append(verdict.Obstacles, describeDegradation(&found)...)
 	return verdict
@@ -62,16 +65,14 @@ func newUnanswered(text, remedy string) api.ShutdownObstacle {
 	return newStorageObstacle(finding.ID(finding.CephUnanswered), api.ShutdownHarmful, text, remedy)
 }
 
-// describeMissingAnswer takes nil if Ceph knows none of the daemons that run here.
 func describeMissingAnswer(err error) api.ShutdownObstacle {
 	serves := "it " + host.ServerCeph.Describe()
-	unchecked := finding.NewID(finding.Server, string(host.ServerCeph))
 	switch {
-	case err == nil:
-		text := "its Ceph daemons are starting, or belong to another cluster than the one that the agent asks"
-		return newStorageObstacle(unchecked, api.ShutdownUnknown, text, "look for this host in `ceph node ls`")
 	case errors.Is(err, ceph.ErrNoAccess):
-		return newStorageObstacle(unchecked, api.ShutdownUnknown, serves+" whose state is unknown", installKey)
+		id := finding.NewID(finding.Server, string(host.ServerCeph))
+		obstacle := newStorageObstacle(id, api.ShutdownUnknown, serves+" whose state is unknown", installKey)
+		obstacle.AcceptIf = "you have checked that Ceph can do without this host"
+		return obstacle
 	case errors.Is(err, ceph.ErrNoManager):
 		return newUnanswered("no manager of Ceph reports where the data is", "start ceph-mgr")
 	case errors.Is(err, ceph.ErrNoAnswer), errors.Is(err, context.DeadlineExceeded):

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/ceph"
 	"headroom/agent/cluster"
+	"headroom/agent/drbd"
 	"headroom/agent/driver"
 	"headroom/agent/host"
 	"headroom/agent/platform"
@@ -24,8 +25,11 @@ type ShutdownOptions struct {
 	ListLivePeers func() []cluster.Host
 	Mesh          cluster.Transport // nil: the host stands alone
 	OwnAdmission  func() (admission api.Admission, reason string)
-	// ListServers is nil for a simulated host.
-	ListServers func() ([]host.StorageServer, error)
+	// ListServers and ListVMProcesses are nil for a simulated host.
+	ListServers     func() ([]host.StorageServer, error)
+	ListVMProcesses func() ([]host.VMProcess, error)
+	// ReadDRBD is called only if ListServers finds DRBD.
+	ReadDRBD func(context.Context) ([]drbd.Resource, error)
 	// ListTasks is that of driver.TaskLister, or nil.
 	ListTasks func(context.Context) ([]driver.Task, error)
 	// CephSources are tried in order, until one is set up.
@@ -65,7 +69,10 @@ func (j *ShutdownJudge) JudgeReboot(ctx context.Context, refreshView func() bool
 		stopsCephDaemons: len(verdict.CephDaemons) > 0 || j.recallServers().hasCeph(),
 	}
 
-	obstacles := slices.Concat(j.judgeGuests(isConfirmed), tasks.listObstacles(effect), j.judgeBalancer(), votes, verdict.Obstacles)
+	guests := j.judgeGuests(isConfirmed)
+	unlisted := j.judgeUnlistedVMs(len(guests) > 0)
+
+	obstacles := slices.Concat(guests, unlisted, tasks.listObstacles(effect), j.judgeBalancer(), votes, verdict.Obstacles)
 	verdict.Obstacles = append([]api.ShutdownObstacle{}, obstacles...)
 	return verdict
 }

@@ -81,7 +81,7 @@ func (h *mockHost) ListPools(context.Context) ([]ceph.Pool, error) {
 func (h *mockHost) ListFileSystems(context.Context) (map[string][]string, error) { return nil, nil }
 
 func (h *mockHost) runCeph() *mockHost {
-	h.kinds = []host.StorageServer{{Kind: host.ServerCeph}}
+	h.kinds = []host.StorageServer{{Kind: host.ServerCeph, CephProcesses: []host.CephProcess{{Service: "osd", ID: "1"}}}}
 	h.daemons = []ceph.Daemon{{Service: ceph.OSD, ID: "1", Host: "hv1"}, {Service: ceph.OSD, ID: "2", Host: "hv2"}}
 	return h
 }

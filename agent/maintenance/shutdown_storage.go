@@ -53,12 +53,18 @@ func (j *ShutdownJudge) judgeStorage(ctx context.Context) api.ShutdownVerdict {
 
 func (j *ShutdownJudge) checkStorage(ctx context.Context) api.ShutdownVerdict {
 	scan := j.scanServers()
-	verdict := j.judgeCeph(ctx, scan.hasCeph())
+	verdict := j.judgeCeph(ctx, scan.find(host.ServerCeph))
 	verdict.Obstacles = append(verdict.Obstacles, scan.describeFailure()...)
 	for _, server := range scan.found {
 		if server.Kind != host.ServerCeph && server.Kind != host.ServerCephAuxiliary && !server.IsIdle {
 			verdict.Obstacles = append(verdict.Obstacles, describeServer(server)...)
 		}
+	}
+
+	if scan.find(host.ServerDRBD) != nil {
+		inSync, obstacles := j.judgeDRBD(ctx)
+		verdict.DRBDResources = inSync
+		verdict.Obstacles = append(verdict.Obstacles, obstacles...)
 	}
 	return verdict
 }
@@ -91,9 +97,16 @@ type serverScan struct {
 	err   error
 }
 
-func (s *serverScan) hasCeph() bool {
-	return slices.ContainsFunc(s.found, func(server host.StorageServer) bool { return server.Kind == host.ServerCeph })
+// find returns nil if no such server runs.
+func (s *serverScan) find(kind host.ServerKind) *host.StorageServer {
+	i := slices.IndexFunc(s.found, func(server host.StorageServer) bool { return server.Kind == kind })
+	if i < 0 {
+		return nil
+	}
+	return &s.found[i]
 }
+
+func (s *serverScan) hasCeph() bool { return s.find(host.ServerCeph) != nil }
 
 func (s *serverScan) describeFailure() []api.ShutdownObstacle {
 	if s.err == nil {

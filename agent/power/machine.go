@@ -39,10 +39,8 @@ type duty struct {
 	prefixes []string
 }
 
-// The kernel cuts a name to 15 bytes. libvirt calls a QEMU "qemu:NAME" if set_process_name is on.
+// The kernel cuts a name to 15 bytes.
 var duties = []duty{
-	{"runs a VM that headroom does not know", []string{"qemu-system", "qemu-kvm", "qemu:", "firecracker", "cloud-hyperviso", "crosvm",
-		"VBoxHeadless", "VirtualBoxVM", "vmware-vmx"}},
 	{"runs a container", []string{"lxc-start", "libvirt_lxc", "containerd-shim", "conmon", "systemd-nspawn"}},
 	{"is a member of a cluster that needs a quorum", []string{"corosync", "pacemakerd", "dlm_controld", "mmfsd", "o2hb"}},
 }
@@ -55,12 +53,11 @@ func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 		return "its processes cannot be listed: " + err.Error()
 	}
 	for _, process := range running {
-		pid, name := process.PID, process.Name
-		if slices.Contains(vmPIDs, pid) {
+		if slices.Contains(vmPIDs, process.PID) || len(vmPIDs) > 0 && servesXenDomain(process) {
 			continue
 		}
-		if what := m.findDuty(pid, name); what != "" && !m.servesKnownDomain(pid, len(vmPIDs) > 0) {
-			return fmt.Sprintf("it %s (process %d, %q)", what, pid, name)
+		if what := m.findDuty(process); what != "" {
+			return fmt.Sprintf("it %s (process %d, %q)", what, process.PID, process.Name)
 		}
 	}
 	if device := m.findXenBackend(); device != "" && len(vmPIDs) == 0 {
@@ -83,6 +80,11 @@ func (m *Machine) ListStorageServers() ([]host.StorageServer, error) {
 	return host.ListStorageServers(m.findPath(""))
 }
 
+// ListVMProcesses returns the processes of all VMs of this host.
+func (m *Machine) ListVMProcesses() ([]host.VMProcess, error) {
+	return host.ListVMProcesses(m.findPath(""))
+}
+
 // isInhibited asks logind whether a program blocks the shutdown. Without logind there is no answer, and no inhibitor.
 func (m *Machine) isInhibited() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), logindTime)
@@ -95,27 +97,19 @@ func (m *Machine) isInhibited() bool {
 	return err == nil && strings.Contains(blocked.String(), "shutdown")
 }
 
-// readOfProcess returns nothing for a process that has ended meanwhile.
-func (m *Machine) readOfProcess(pid int, file string) string {
-	text, _ := os.ReadFile(m.findPath(fmt.Sprintf("proc/%d/%s", pid, file)))
-	return string(text)
-}
-
 func (m *Machine) hasProcess(name string) bool {
 	running, _ := host.ListProcesses(m.findPath("")) // the caller has just listed them
 	return slices.ContainsFunc(running, func(p host.Process) bool { return p.Name == name })
 }
 
-func (m *Machine) findDuty(pid int, name string) string {
-	switch name {
-	case "kvm": // Proxmox VE's name of QEMU, and that of a kernel thread
-		if m.readOfProcess(pid, "cmdline") != "" {
-			return duties[0].what
-		}
-	case "corosync", "corosync-qdevic": // under Proxmox VE the driver counts the votes
-		if m.hasProcess("pmxcfs") {
-			return ""
-		}
+func (m *Machine) findDuty(process host.Process) string {
+	if process.RunsVM() {
+		return "runs a VM that headroom does not know"
+	}
+	name := process.Name
+	isCorosync := name == "corosync" || name == "corosync-qdevic"
+	if isCorosync && m.hasProcess("pmxcfs") { // under Proxmox VE the driver counts the votes
+		return ""
 	}
 	if kind := host.ClassifyServer(name); kind != "" {
 		return kind.Describe()

@@ -89,7 +89,7 @@ func TestPowerOffChecksAllItself(t *testing.T) {
 		"no number":    {files: map[string]string{requestFile: "-1"}, want: "no number"},
 		"not allowed":  {files: map[string]string{requestFile: "3600"}, maySleep: forbid, want: "forbidden"},
 		"inhibited":    {files: map[string]string{requestFile: "3600"}, shutDown: forbid, want: "forbidden", alarm: "0"},
-		"with a guest": {files: map[string]string{requestFile: "3600", "proc/9/comm": "qemu-kvm"}, want: "VM", alarm: "0"},
+		"with a guest": {files: map[string]string{requestFile: "3600", "proc/9/comm": "qemu-kvm", "proc/9/cmdline": "qemu-kvm\x00"}, want: "VM", alarm: "0"},
 		"no alarm clock": {files: map[string]string{requestFile: "3600"}, want: "alarm",
 			prepare: func(m *Machine) error { return os.Remove(m.findPath(alarmFile)) }},
 		"old": {files: map[string]string{requestFile: "3600"}, want: "too old",

@@ -2,16 +2,16 @@ package power
 
 import (
 	"path/filepath"
-	"strings"
+
+	"headroom/agent/host"
 )
 
 // The agent asks Xen itself for the domains that libvirt does not list. The last check before the power-off has no
 // access to Xen's devices, and finds a domain by its QEMU or by the backends of its disks and network cards.
 
-// servesKnownDomain reports whether a process is the QEMU of Domain-0, or may be that of one of the host's VMs.
-func (m *Machine) servesKnownDomain(pid int, hasVMs bool) bool {
-	_, rest, isXen := strings.Cut(m.readOfProcess(pid, "cmdline"), "\x00-xen-domid\x00")
-	return isXen && (hasVMs || strings.HasPrefix(rest, "0\x00"))
+// servesXenDomain reports whether a process may be the QEMU of one of the host's VMs, whose PIDs libvirt does not tell.
+func servesXenDomain(process host.Process) bool {
+	return process.ReadArguments().FindOption("-xen-domid") != ""
 }
 
 // findXenBackend returns a device that this host provides to a guest, such as vif-7-0; empty: there is none.

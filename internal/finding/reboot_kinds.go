@@ -10,6 +10,9 @@ const (
 	// Task has the task's ID as its subject, or none if the tasks cannot be listed.
 	Task Kind = "task"
 
+	// UnlistedVM is one that the platform does not list. Its subject is the VM's name, or else its process ID.
+	UnlistedVM Kind = "unlisted-vm"
+
 	// Balancer is the platform's own, which may send guests to the drained host.
 	Balancer Kind = "balancer"
 
@@ -30,11 +33,21 @@ const (
 	// CephDown is a daemon that does not run. Like CephRecovery, it is no harm by itself.
 	CephDown     Kind = "ceph-down"
 	CephRecovery Kind = "ceph-recovery"
+	// CephOtherCluster stands for the host's daemons that the asked cluster does not know.
+	CephOtherCluster Kind = "ceph-other-cluster"
+
+	// DRBDOutage is a resource whose only current copy is on the host, and DRBDResync any other that lacks a replica.
+	DRBDOutage     Kind = "drbd-outage"
+	DRBDResync     Kind = "drbd-resync"
+	DRBDUnanswered Kind = "drbd-unanswered"
 )
 
 var (
-	kindsWithSubject = []Kind{Export, Server, CephPool, CephFileSystem, CephOutage, CephDown}
-	otherKinds       = []Kind{Task, Balancer, Quorum, QuorumOutage, CephMonitors, CephUnanswered, CephRecovery}
+	kindsWithSubject = []Kind{Export, Server, CephPool, CephFileSystem, CephOutage, CephDown, DRBDOutage, DRBDResync}
+	otherKinds       = []Kind{
+		Task, UnlistedVM, Balancer, Quorum, QuorumOutage,
+		CephMonitors, CephUnanswered, CephRecovery, CephOtherCluster, DRBDUnanswered,
+	}
 )
 
 // ParseRebootID refuses an ID that no verdict can have.

@@ -3,7 +3,7 @@
 #
 #   ansible-playbook -i INVENTORY packaging/ansible/upgrade.yml
 #
-# It has the gates of `headroom maintain` (gates.yml, verdict.yml). Set headroom_check for hosts that serve
+# It has the gates of `headroom maintain` (gates.yml, verdict.yml). Set headroom_accept for hosts that serve
 # storage whose state headroom cannot read. If a run has stopped
 # and left a host drained, the others wait for it: finish that host first, with --limit.
 #
@@ -100,7 +100,7 @@
     drain_obstacles: "{{ drain_plan.get('shutdown', {}).get('obstacles', []) | selectattr('id', 'defined') | map(attribute='id') | list }}"
     closes_to_balancer: "{{ uses_ha | bool and 'balancer' in drain_obstacles }}"
     # The drain would fail at an obstacle for which later tasks wait.
-    drain_overrides: [--ignore-quorum, --ignore-storage]
+    drain_overrides: "{{ ['--ignore-quorum', '--ignore-storage'] + drain_obstacles | intersect(headroom_accept) | map('regex_replace', '^', '--accept=') | list }}"
     drain_command: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + drain_overrides + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
   tasks:
     - name: Ask whether this host has a drain
@@ -188,9 +188,10 @@
       ansible.builtin.import_tasks: verdict.yml
       vars: {is_drained: true}
 
-    - name: Note its Ceph daemons
+    - name: Note its Ceph daemons and DRBD resources
       ansible.builtin.set_fact:
         ceph_daemons: "{{ (verdict.stdout | from_json).get('shutdown', {}).get('ceph_daemons', []) }}"
+        drbd_resources: "{{ (verdict.stdout | from_json).get('shutdown', {}).get('drbd_resources', []) }}"
 
     - name: Upgrade the packages
       when: headroom_upgrade | bool
@@ -243,10 +244,10 @@
       retries: 60
       delay: 5
 
-    - name: Wait until Ceph has recovered
+    - name: Wait until Ceph and DRBD have recovered
       ansible.builtin.import_tasks: verdict.yml
-      vars: {is_drained: false, awaited_daemons: "{{ ceph_daemons }}"}
-      when: ceph_daemons | length > 0
+      vars: {is_drained: false, awaited_daemons: "{{ ceph_daemons }}", awaited_resources: "{{ drbd_resources }}"}
+      when: (ceph_daemons + drbd_resources) | length > 0
 
     - name: Wait for a healthy site before the return
       ansible.builtin.import_tasks: gates.yml

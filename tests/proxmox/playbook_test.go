@@ -29,6 +29,8 @@ grep -q return "$(dirname "$0")/calls" || unset LATER_PROBLEM LATER_MEMBER LATER
 [ -n "$IS_OLD" ] || parts='"health":{"state":"ok"},'
 parts=$parts'"version":"'${VERSION:-0.10.0}'",'
 [ -n "$LATER_NO_VERDICT" ] || parts=$parts'"shutdown":{},'
+[ "$*" != status ] || touch "$(dirname "$0")/rebooted"
+[ ! -e "$(dirname "$0")/rebooted" ] || VERDICT=${AFTER_REBOOT:-$VERDICT}
 case "$*" in
 members*)
 	echo '['$LATER_MEMBER'{"name":"this","self":true,"state":{"presence":"alive"},"draining":true},
@@ -98,12 +100,33 @@ func TestPlaybookFollowsTheVerdict(t *testing.T) {
 	require.Asked(t, require.Ansible)
 	const whole = "drain --wait, undrain --return"
 	for _, c := range []struct{ variables, cause, risk, want string }{
-		{"headroom_check=true", "storage", "unknown", whole},
+		{"headroom_check=true", "storage", "unknown", ""},
 		{"headroom_ignore_storage=true", "storage", "harmful", whole},
 		{"headroom_ignore_storage=true", "guests", "harmful", "drain --wait"},
 	} {
 		verdict := fmt.Sprintf(`VERDICT="shutdown":{"ceph_daemons":["osd.1"],"obstacles":[{"cause":%q,"risk":%q}]},`, c.cause, c.risk)
 		got, err := runPlaybook(t, "pve1", "headroom_ha_maintenance=false "+c.variables, "FITS=true", verdict)
+		if got != c.want || (err == nil) != (c.want == whole) {
+			t.Errorf("%+v: ran %q: %v", c, got, err)
+		}
+	}
+}
+
+func TestPlaybookStopsForUnlistedVMsAndDRBD(t *testing.T) {
+	require.Asked(t, require.Ansible)
+	const (
+		whole    = "drain --wait, undrain --return"
+		unlisted = `VERDICT="shutdown":{"obstacles":[{"id":"unlisted-vm:app","cause":"guests","risk":"harmful"}]},`
+		inSync   = `VERDICT="shutdown":{"drbd_resources":["r0"]},`
+	)
+	for _, c := range []struct{ variables, verdict, afterReboot, want string }{
+		{"", unlisted, "", ""},
+		{`headroom_accept="{{['unlisted-vm:app']}}"`, unlisted, "", whole},
+		{"", inSync, "", whole},
+		{"", inSync, `"shutdown":{},`, "drain --wait"},
+		{`headroom_accept="{{['drbd-resync:r0']}}"`, inSync, `"shutdown":{},`, whole},
+	} {
+		got, err := runPlaybook(t, "pve1", "headroom_ha_maintenance=false "+c.variables, "FITS=true", c.verdict, "AFTER_REBOOT="+c.afterReboot)
 		if got != c.want || (err == nil) != (c.want == whole) {
 			t.Errorf("%+v: ran %q: %v", c, got, err)
 		}

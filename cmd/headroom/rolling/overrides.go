@@ -33,9 +33,7 @@ type Overrides struct {
 	// Accepted obstacles pass at any time. The other overrides cover only the Baseline.
 	Accepted                      []finding.ID
 	IgnoresQuorum, IgnoresStorage bool
-	// HasCheck is true if a command of the operator answers for storage whose state is unknown.
-	HasCheck bool
-	Baseline Baseline
+	Baseline                      Baseline
 }
 
 // Covers reports whether the operator has overridden an obstacle.
@@ -50,8 +48,6 @@ func (v Overrides) findWideFlag(o api.ShutdownObstacle) string {
 		return "--ignore-quorum"
 	case v.IgnoresStorage && o.Cause == api.NeededByStorage:
 		return "--ignore-storage"
-	case v.HasCheck && o.Risk == api.ShutdownUnknown:
-		return "--check"
 	}
 	return ""
 }

@@ -98,6 +98,8 @@ type HostRecord struct {
 	WasAsleep bool      `json:"was_asleep,omitempty"`
 	// CephDaemons ran on it before Options.Update, and must run again.
 	CephDaemons []string `json:"ceph_daemons,omitempty"`
+	// DRBDResources were in sync on it before Options.Update, and must be so again.
+	DRBDResources []string `json:"drbd_resources,omitempty"`
 	// VMs have run on it during its drain, and must still run somewhere. Staying are the names of those that cannot leave.
 	VMs     []VMRecord `json:"vms,omitempty"`
 	Staying []string   `json:"staying,omitempty"`

@@ -15,7 +15,7 @@ import (
 func (c *Conductor) listOverrides() Overrides {
 	return Overrides{
 		Accepted: c.Accepted, IgnoresQuorum: c.IgnoresQuorum, IgnoresStorage: c.IgnoresStorage,
-		HasCheck: c.Check != nil, Baseline: c.record.Baseline,
+		Baseline: c.record.Baseline,
 	}
 }
 
@@ -40,14 +40,9 @@ func (c *Conductor) refuseUnlessOverridden(obstacles []api.ShutdownObstacle) err
 	overrides := c.listOverrides()
 	var refusals []string
 	for _, o := range obstacles {
-		if overrides.Covers(o) {
-			continue
+		if !overrides.Covers(o) {
+			refusals = append(refusals, overrides.DescribeRefusal(o))
 		}
-		refusal := overrides.DescribeRefusal(o)
-		if o.Risk == api.ShutdownUnknown && o.AcceptIf == "" && !o.IsBlocking && !overrides.HasCheck {
-			refusal += orAddCheck
-		}
-		refusals = append(refusals, refusal)
 	}
 
 	if len(refusals) == 0 {
@@ -56,13 +51,14 @@ func (c *Conductor) refuseUnlessOverridden(obstacles []api.ShutdownObstacle) err
 	return errors.New(strings.Join(refusals, "; "))
 }
 
-const orAddCheck = ", or add --check with a command that tests the storage"
-
 // listWarnings returns the obstacles with which the run goes on, although the operator has not named them.
 func (c *Conductor) listWarnings(plan *api.DrainPlan) (warnings []string) {
 	for _, o := range cmp.Or(plan.Shutdown, &api.ShutdownVerdict{}).Obstacles {
 		if c.isHarmless(o) || o.ID.Kind() == finding.Task {
 			warnings = append(warnings, o.Text)
+		}
+		if o.ID.Kind() == finding.UnlistedVM && c.Before != nil && !c.listOverrides().Covers(o) {
+			warnings = append(warnings, o.Text+", so --before must shut it down")
 		}
 		if o.ID.Kind() == finding.Balancer && c.Before != nil && !c.UsesApt {
 			warnings = append(warnings, o.Text+", so --before must enable HA's maintenance mode")
@@ -79,7 +75,18 @@ func (c *Conductor) checkBeforeDrain(ctx context.Context, h *HostRecord, plan *a
 	if plan.Shutdown == nil {
 		return refuseReboot(h, errors.New("its agent gives no verdict"))
 	}
-	return refuseReboot(h, cmp.Or(c.enforceVerdict(plan.Shutdown.Without(api.NeededByGuests)), c.checkBalancer(plan.Shutdown)))
+	withoutGuests := plan.Shutdown.Without(api.NeededByGuests)
+	return refuseReboot(h, cmp.Or(c.enforceVerdict(withoutGuests), c.checkUnlistedVMs(plan.Shutdown), c.checkBalancer(plan.Shutdown)))
+}
+
+// checkUnlistedVMs fails if the host runs a VM that its drain cannot move, and no command of the run could stop.
+func (c *Conductor) checkUnlistedVMs(verdict *api.ShutdownVerdict) error {
+	if c.Before != nil {
+		return nil
+	}
+
+	isOther := func(o api.ShutdownObstacle) bool { return o.ID.Kind() != finding.UnlistedVM }
+	return c.refuseUnlessOverridden(slices.DeleteFunc(slices.Clone(verdict.Obstacles), isOther))
 }
 
 // checkBalancer fails if the run has no command that could close the host to the platform's own balancer.
@@ -102,10 +109,7 @@ func (c *Conductor) checkBeforeUpdate(ctx context.Context, h *HostRecord) error 
 		return refuseReboot(h, errors.New("its agent gives no verdict"))
 	}
 
-	// A repeated update must not forget a daemon that its first attempt has stopped.
-	h.CephDaemons = slices.Concat(h.CephDaemons, state.Shutdown.CephDaemons)
-	slices.Sort(h.CephDaemons)
-	h.CephDaemons = slices.Compact(h.CephDaemons)
+	h.noteStorage(state.Shutdown)
 	if err := c.enforceVerdict(*state.Shutdown); err != nil {
 		return refuseReboot(h, err)
 	}
@@ -120,37 +124,4 @@ func refuseReboot(h *HostRecord, cause error) error {
 		return nil
 	}
 	return errors.New(actions.RebootVerdict{Refusals: []string{cause.Error()}}.Describe(h.Name))
-}
-
-// checkStorageRecovered keeps Options.After from removing noout, and the run from ending, before Ceph has the host back.
-func (c *Conductor) checkStorageRecovered(ctx context.Context, h *HostRecord) error {
-	if len(h.CephDaemons) == 0 {
-		return nil
-	}
-	state, err := c.clientOf(h.Name).CheckShutdown(ctx)
-	if err != nil || state.Shutdown == nil {
-		return err
-	}
-
-	var obstacles []api.ShutdownObstacle
-	for _, name := range h.CephDaemons {
-		if !slices.Contains(state.Shutdown.CephDaemons, name) {
-			obstacles = append(obstacles, api.ShutdownObstacle{
-				ID: finding.NewID(finding.CephDown, name), Cause: api.NeededByStorage, Risk: api.ShutdownHarmful,
-				Text: "Ceph does not have " + name + " back", Remedy: "start " + name, AcceptIf: "it is to stay down",
-			})
-		}
-	}
-	for _, o := range state.Shutdown.Obstacles {
-		if delaysRecovery(o) {
-			obstacles = append(obstacles, o)
-		}
-	}
-	return c.refuseUnlessOverridden(obstacles)
-}
-
-// delaysRecovery is false for what would only keep the host from going offline again.
-func delaysRecovery(o api.ShutdownObstacle) bool {
-	isUnnamed := o.ID == "" && o.Cause == api.NeededByStorage
-	return isUnnamed || o.ID.Kind() == finding.CephRecovery || o.ID.Kind() == finding.CephUnanswered
 }

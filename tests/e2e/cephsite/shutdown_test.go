@@ -39,8 +39,9 @@ func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	}
 	const maintain, drain = "$2 maintain --no-reboot --dry-run ", "$1 drain --wait "
 	expectOutput(0, maintain+"h0", "exit code 0")
-	expectOutput(0, maintain+"h1", "state is unknown.*"+KeyringPath+".*--check.*exit code 5")
-	expectOutput(0, maintain+"h1 --check true", "exit code 0")
+	expectOutput(0, maintain+"h1", "state is unknown.*"+KeyringPath+".*--accept server:Ceph.*exit code 5")
+	expectOutput(0, maintain+"h1 --check true", "state is unknown.*exit code 5")
+	expectOutput(0, maintain+"h1 --accept server:Ceph", "exit code 0")
 	expectOutput(0, "$1 capacity -v", `h1 must stay on: it serves storage \(Ceph\)`)
 	expectOutput(1, drain, "do not reboot this host unless you have checked.*state is unknown.*exit code 5")
 
@@ -50,7 +51,7 @@ func TestOnlyOSDHostMustStayOnline(t *testing.T) {
 	expectOutput(1, drain+"--accept ceph-pool:vms --accept ceph-monitors", "drained and empty.*exit code 0")
 	expectOutput(1, drain+"--ignore-storage", "drained and empty.*exit code 0")
 	expectOutput(1, "$1 undrain", "exit code 0")
-	expectOutput(0, maintain+"h1 --check true", "would stop serving I/O.*exit code 5")
+	expectOutput(0, maintain+"h1 --accept server:Ceph", "would stop serving I/O.*exit code 5")
 	expectOutput(0, maintain+"h1 --ignore-storage", "exit code 0")
 	expectOutput(0, maintain+"h0", "exit code 0")
 
