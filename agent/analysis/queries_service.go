@@ -76,6 +76,7 @@ type Service struct {
 	catalog   *guestCatalog
 	summaries *summaryKeeper
 	imported  importedLevels
+	earlier   earlierDemand
 	year      atomic.Pointer[trend.Year]
 	readers   work.Semaphore
 

@@ -55,7 +55,7 @@ type Report struct {
 }
 
 // EarlierUse is the CPU that a host's present VMs used together before its agent measured, wherever they
-// ran. It is from the means of whole hours, and PeakAt is the beginning of the busiest.
+// ran. It is from means of five minutes, such as imported ones.
 type EarlierUse struct {
 	From        time.Time `json:"from"`
 	PeakAt      time.Time `json:"peak_at"`

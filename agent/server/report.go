@@ -148,6 +148,7 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 	slices.SortFunc(out.Hosts, func(a, b api.HostReport) int { return names.Compare(a.Name, b.Name) })
 	assessing.Wait()
 	analysis.SharePlanBenefit(out.Assessment, out.Hosts)
+	analysis.AddEarlierPeaks(out.Assessment, out.Hosts)
 	out.Health, out.Problems = s.summarizeHealth()
 	out.Guests = s.ListVMIDs(ctx)
 	return out

@@ -322,9 +322,9 @@ func (r *Report) addHost(h *api.HostReport) {
 	if e := own.Earlier; e != nil {
 		full := "" // some VMs may have no imported history, so a low sum proves nothing
 		if e.FullS > 0 {
-			full = " Their hourly mean left it nearly full or overloaded for " + RoughDuration(e.FullS) + "."
+			full = " They left it nearly full or overloaded for " + RoughDuration(e.FullS) + "."
 		}
-		r.addFinding("Since %s, those VMs of %s that have imported history peaked at %s of its %s cores, in the hour from %s.%s",
+		r.addFinding("Since %s, those VMs of %s that have imported history peaked at %s of its %s cores (%s).%s",
 			e.From.Local().Format(time.DateOnly), h.Name, units.FormatRoughCores(e.PeakCores), units.FormatRoughCores(e.UsableCores), Minute(e.PeakAt), full)
 	}
 	if own.MeasuredFrom == nil {
