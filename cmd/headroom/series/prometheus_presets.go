@@ -19,6 +19,8 @@ type preset struct {
 	query string
 	// origin is a label that the query keeps only to tell two VMs of one name apart.
 	origin model.LabelName
+	// isOriginAnID is true if that label is no host, but an ID that a VM keeps wherever it runs.
+	isOriginAnID bool
 }
 
 var presets = map[string]preset{
@@ -42,7 +44,8 @@ var presets = map[string]preset{
 	"proxmox": {
 		query: `max by (name, node, id) (max by (id, instance) (avg_over_time(pve_cpu_usage_ratio{id=~"qemu/.*"}[5m])` +
 			` * pve_cpu_usage_limit) * on (id, instance) group_right pve_guest_info)`,
-		origin: "id",
+		origin:       "id",
+		isOriginAnID: true,
 	},
 }
 
@@ -64,22 +67,43 @@ func (p preset) mergeByName(matrix model.Matrix, request Prometheus, addNote fun
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		streams := byName[name]
 
-		switch {
-		case name == "": // readMatrix reports these
+		if name == "" { // readMatrix reports these
 			merged = append(merged, streams...)
-		case areNamesakes(streams):
-			addNote(fmt.Sprintf("Warning: %.100s is left out where several VMs have that name: %s %.200s.",
-				name, p.origin, names.ListFew(p.listOrigins(streams))))
+			continue
+		}
+
+		origins := fmt.Sprintf("%s %.200s", p.origin, names.ListFew(p.listOrigins(streams)))
+		runTogether := measureOverlap(p.mergeByOrigin(streams)).isLong()
+
+		// A VM that was recreated has one ID after the other. Without IDs, one host may be scraped under two names.
+		if runTogether && p.isOriginAnID || measureOverlap(streams).hasDifferentValues() {
+			addNote(fmt.Sprintf("Warning: %.100s is left out where several VMs have that name: %s.", name, origins))
 			addNote("To read such a VM, add a label filter to this expression, " +
 				"and give it with --unit cores --query: " + p.query)
-		default:
-			highest := keepHighest(streams)
-			if !slices.Contains([]string{request.Label, request.HostLabel}, string(p.origin)) {
-				delete(highest.Metric, p.origin) // it would pass for the VM's host
-			}
 
-			merged = append(merged, highest)
+			continue
 		}
+
+		if runTogether {
+			addNote(fmt.Sprintf("Warning: %.100s counts as one VM, because its values are alike: %s.", name, origins))
+		}
+
+		highest := keepHighest(streams)
+		if !slices.Contains([]string{request.Label, request.HostLabel}, string(p.origin)) {
+			delete(highest.Metric, p.origin) // it would pass for the VM's host
+		}
+
+		merged = append(merged, highest)
+	}
+
+	return merged
+}
+
+// mergeByOrigin returns one series for each origin.
+func (p preset) mergeByOrigin(streams model.Matrix) (merged model.Matrix) {
+	for _, origin := range p.listOrigins(streams) {
+		isOther := func(s *model.SampleStream) bool { return string(s.Metric[p.origin]) != origin }
+		merged = append(merged, keepHighest(slices.DeleteFunc(slices.Clone(streams), isOther)))
 	}
 
 	return merged
@@ -148,20 +172,29 @@ func findSpreads(streams model.Matrix) map[model.Time]spread {
 	return spreads
 }
 
-// areNamesakes reports whether some series have different values for longer than those of one VM can.
-func areNamesakes(streams model.Matrix) bool {
-	var (
-		overlap         time.Duration
-		lowest, highest model.SampleValue
-	)
+// overlap sums up the times at which several series are above 0.
+type overlap struct {
+	lasts           time.Duration
+	lowest, highest model.SampleValue
+}
+
+func (o overlap) isLong() bool { return o.lasts >= namesakeTime }
+
+// hasDifferentValues reports whether the series differ for longer than those of one VM can.
+func (o overlap) hasDifferentValues() bool { return o.isLong() && o.lowest < sameShare*o.highest }
+
+func measureOverlap(streams model.Matrix) (o overlap) {
+	if len(streams) < 2 {
+		return o
+	}
 
 	for _, s := range findSpreads(streams) {
 		if s.running > 1 {
-			overlap += Step
-			lowest += s.lowest
-			highest += s.highest
+			o.lasts += Step
+			o.lowest += s.lowest
+			o.highest += s.highest
 		}
 	}
 
-	return overlap >= namesakeTime && lowest < sameShare*highest
+	return o
 }
