@@ -61,20 +61,21 @@ func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []p
 		out = append(out, g)
 	}
 	for _, name := range known.unreadable {
-		advice := "libvirt cannot describe it: check its storage, and `virsh domstate " + shell.Quote(name) + "`"
+		advice := "libvirt cannot describe it: check its storage, and `" + shell.FormatCommand("virsh domstate", "", name) + "`"
 		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestUnseen, Advice: advice})
 	}
 	for _, name := range known.shutOff {
-		advice := "headroom migrate --offline " + shell.Quote(name)
+		flags := ""
 		if known.hasLocalDisks[name] {
-			advice += " --with-disks"
+			flags = "--with-disks"
 		}
+		advice := shell.FormatCommand("headroom migrate --offline", flags, name)
 		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Reason: known.reasons[name], Advice: advice})
 	}
 	for _, name := range known.withToken {
 		advice := "wait for its migration to end. If it stays, look for it with `headroom vms --all`: if another host has it, run `" +
-			shell.FormatUndefine(name) + "`, and otherwise delete <migration> with `virsh metadata --edit --key headroom " +
-			shell.Quote(name) + " " + platform.MetadataURI + "`"
+			shell.FormatUndefine(name) + "`, and otherwise delete <migration> with `" +
+			shell.FormatCommand("virsh metadata --edit --key headroom", "", name, platform.MetadataURI) + "`"
 		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: advice})
 	}
 	return out

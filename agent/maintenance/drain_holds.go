@@ -80,8 +80,8 @@ func (s *Drainer) correctAdvice(out *api.OtherGuest, guest *platform.OtherGuest,
 		out.IsHeld = true
 		out.Advice = hold.Text + "; " + hold.FindRemedy()
 	case mayBeHeld && bypassesHold:
-		out.Advice = "headroom migrate --offline " + shell.Quote(guest.Name)
+		out.Advice = shell.FormatCommand("headroom migrate --offline", "", guest.Name)
 	case guest.Runs() && !areRead && bypassesHold:
-		out.Advice = "with a restart, run headroom migrate --restart-containers " + shell.Quote(guest.Name)
+		out.Advice = "with a restart, run " + shell.FormatCommand("headroom migrate --restart-containers", "", guest.Name)
 	}
 }

@@ -259,7 +259,7 @@ func (s *Returner) freeCapacity(ctx context.Context, id planner.VMID, from plann
 	case err != nil || a.IsGone:
 		return returnAnswer{State: api.ReturnWaits, Reason: refused.Reason}
 	case a.State == api.ReturnAdvised:
-		command := "headroom migrate " + shell.Join(guest.Need.Name, string(a.to))
+		command := shell.FormatCommand("headroom migrate", "", guest.Need.Name, string(a.to))
 		a.State, a.Reason = api.ReturnStays, fmt.Sprintf("%s; run `%s` here, and ask again", refused.Reason, command)
 	case a.State == api.ReturnStays:
 		a.Reason = fmt.Sprintf("%s; %s is in its way, and cannot leave: %s", refused.Reason, guest.Need.Name, a.Reason)

@@ -6,6 +6,7 @@ package shell
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -39,11 +40,22 @@ func Join(words ...string) string {
 	return strings.Join(quoted, " ")
 }
 
+// FormatCommand returns a command line whose operands are quoted, and cannot pass for options: if one begins with "-",
+// all follow "--". command and flags are shell text.
+func FormatCommand(command, flags string, operands ...string) string {
+	parts := []string{command, Join(operands...), flags}
+	if slices.ContainsFunc(operands, func(operand string) bool { return strings.HasPrefix(operand, "-") }) {
+		parts = []string{command, flags, "--", Join(operands...)}
+	}
+
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), " ")
+}
+
 // FormatWake returns the command that wakes a sleeping host.
-func FormatWake(host string) string { return "headroom power wake " + Quote(host) }
+func FormatWake(host string) string { return FormatCommand("headroom power wake", "", host) }
 
 // FormatUndefine returns the command that removes a second definition of a VM. Plain "virsh undefine" would delete
 // the TPM state, which on shared storage is that of the running VM.
 func FormatUndefine(vmName string) string {
-	return "virsh undefine " + Quote(vmName) + " --keep-nvram --keep-tpm"
+	return FormatCommand("virsh undefine", "--keep-nvram --keep-tpm", vmName)
 }

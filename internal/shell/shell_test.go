@@ -27,3 +27,16 @@ func TestGuestIsNeverAnOption(t *testing.T) {
 		}
 	}
 }
+
+func TestOperandsCannotPassForOptions(t *testing.T) {
+	for got, want := range map[string]string{
+		FormatCommand("headroom status", ""):                         "headroom status",
+		FormatCommand("headroom migrate", "--wait", "my vm", "hv2"):  "headroom migrate 'my vm' hv2 --wait",
+		FormatCommand("headroom migrate", "--wait", "--all", "hv2"):  "headroom migrate --wait -- --all hv2",
+		FormatCommand("virsh snapshot-delete", "", "web", "--first"): "virsh snapshot-delete -- web --first",
+	} {
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -153,13 +153,14 @@ func (s *savedState) explain(why string) string {
 func (all *definitions) addSnapshot(vmName string, s Snapshot) {
 	found, err := definition.InspectSnapshot(s.Definition)
 	state := savedState{name: "its snapshot " + s.Name, files: listSnapshotFiles(&found)}
-	command := "virsh snapshot-delete " + shell.Quote(vmName) + " " + shell.Quote(s.Name)
+	command := shell.FormatCommand("virsh snapshot-delete", "", vmName, s.Name)
+	forgetCommand := shell.FormatCommand("virsh snapshot-delete", "--metadata", vmName, s.Name)
 	if len(state.files) > 0 { // libvirt cannot merge every external snapshot
-		command += " --metadata"
+		command = forgetCommand
 	}
 	state.remedy = "if you no longer need it, run `" + command + "`"
 	if len(state.files) == 0 { // libvirt deletes no internal snapshot after a disk or a CD has been changed
-		state.remedy += ", or, if libvirt refuses, `" + command + " --metadata`, which leaves its data in the image"
+		state.remedy += ", or, if libvirt refuses, `" + forgetCommand + "`, which leaves its data in the image"
 	}
 	if err != nil {
 		all.blocker = cmp.Or(all.blocker, state.explain(err.Error()))

@@ -1,7 +1,6 @@
 package actions
 
 import (
-	"slices"
 	"strings"
 
 	"headroom/cmd/headroom/display"
@@ -42,16 +41,13 @@ func PlanCommand(plan, vm string) string {
 
 // formatCommand leaves out empty operands. Names come from other hosts, so none may become shell syntax or a flag.
 func formatCommand(command, flags string, operands ...string) string {
-	quoted := ""
+	var printable []string
 	for _, operand := range operands {
 		if operand != "" {
-			quoted += " " + quoteWord(operand)
+			printable = append(printable, display.Printable(operand))
 		}
 	}
-	if slices.ContainsFunc(operands, func(operand string) bool { return strings.HasPrefix(operand, "-") }) {
-		return "headroom " + command + flags + " --" + quoted
-	}
-	return "headroom " + command + quoted + flags
+	return shell.FormatCommand("headroom "+command, strings.TrimSpace(flags), printable...)
 }
 
 // formatFlag returns a flag with a leading space, or nothing for an empty value.

@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/internal/names"
@@ -118,7 +119,11 @@ func TabulateSlowedGuests(i *api.ClusterIncident) Table {
 // AdviseOnIncident returns the command that explains an incident. guest may be empty.
 func AdviseOnIncident(i *api.ClusterIncident, guest string) string {
 	at := i.From.Add(min(i.To.Sub(i.From)/2, verdict.ExplainedTime))
-	return "headroom explain " + shell.Quote(findGuest(i, guest).Name) + " --at " + shell.Quote(Minute(at))
+	return formatExplain(findGuest(i, guest).Name, at)
+}
+
+func formatExplain(guest string, at time.Time) string {
+	return shell.FormatCommand("headroom explain", "--at "+shell.Quote(Minute(at)), guest)
 }
 
 // tabulateReportedIncidents leaves out the responses if no agent could have made any.

@@ -146,7 +146,7 @@ func (o *Overview) addFailoverStep(c *api.Capacity) {
 	o.addRecoverySteps(c)
 	if lacksCapacity && c.Comeback != nil {
 		o.addStep(urgentFailover, "Guests that are off count in their usual hours. If one will not start again soon, free its memory: `"+
-			shell.Join("headroom", "reserve", c.Comeback.Example, "--release")+"`")
+			shell.FormatCommand("headroom reserve", "--release", c.Comeback.Example)+"`")
 	}
 	switch {
 	case c.Remedy != nil || !lacksCapacity || len(c.Silent) > 0:

@@ -8,7 +8,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/internal/names"
-	"headroom/internal/shell"
 	"headroom/internal/verdict"
 )
 
@@ -120,7 +119,7 @@ func (o *Overview) addRiskSteps(faults []api.VerdictCause, w riskWriter) {
 
 		subjects[c.Code] = append(subjects[c.Code], c.Subject)
 		if c.Code == api.CauseIncident && !w.isAgentless {
-			command := "headroom explain " + shell.Quote(c.Subject) + " --at " + shell.Quote(Minute(c.At))
+			command := formatExplain(c.Subject, c.At)
 			o.addStep(urgentContention, "See why "+c.Subject+" was slow with `"+command+"`.")
 		}
 	}
