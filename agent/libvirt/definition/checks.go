@@ -40,12 +40,22 @@ func checkClock(w *inspection, cpu *node) {
 			steady = f.attribute("policy") != "disable" && f.attribute("policy") != "forbid"
 		}
 	}
-	fixed := slices.ContainsFunc(w.domain.child("clock").childrenNamed("timer"), func(timer *node) bool {
-		return timer.attribute("name") == "tsc" && timer.attribute("frequency") != ""
-	})
-	if steady && !fixed {
+	if steady && !w.hasFixedTSC() {
 		w.blockLive("QEMU migrates no VM with the CPU feature invtsc unless its frequency is fixed: " +
 			"add <timer name='tsc' frequency='HERTZ'/> to its <clock> (virsh edit), and restart it")
+	}
+}
+
+func (w *inspection) hasFixedTSC() bool {
+	return slices.ContainsFunc(w.domain.child("clock").childrenNamed("timer"), func(timer *node) bool {
+		return timer.attribute("name") == "tsc" && timer.attribute("frequency") != ""
+	})
+}
+
+// checkHyperV is no refusal: only a guest that runs Hyper-V itself turns reenlightenment on, which no host can see.
+func checkHyperV(w *inspection, hyperv *node) {
+	if hyperv.child("reenlightenment").attribute("state") == "on" && !w.hasFixedTSC() {
+		w.claim(Reenlightenment, "", hyperv)
 	}
 }
 

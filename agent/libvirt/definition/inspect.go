@@ -28,6 +28,9 @@ const (
 	Filter        Kind = "filter"         // name of a network filter
 	ContextID     Kind = "context-id"     // number by which the host reaches the guest's vsock
 	SecurityModel Kind = "security-model" // such as "apparmor"
+
+	// Reenlightenment has no value. The VM offers that feature of Hyper-V without a fixed TSC frequency.
+	Reenlightenment Kind = "reenlightenment"
 )
 
 // Claim is something of its host that a definition names.

@@ -65,8 +65,14 @@ var testShared = []string{"/srv/shared"}
 // TestMovableDefinitions pass the source, the offer and the tunnel, with these claims.
 func TestMovableDefinitions(t *testing.T) {
 	const invtsc = "<cpu mode='host-passthrough'><feature policy='require' name='invtsc'/></cpu>"
+	const reenlightenment = "<features><hyperv><reenlightenment state='on'/></hyperv></features>"
 	for parts, want := range map[vmParts]string{
 		{}: "",
+
+		{top: reenlightenment}: "reenlightenment ",
+		{top: reenlightenment + "<clock><timer name='tsc' frequency='2000000000'/></clock>"}: "",
+		{top: "<features><hyperv><reenlightenment state='off'/></hyperv></features>"}:        "",
+
 		{os: "<nvram>/srv/shared/web_VARS.fd</nvram>"}:                                                  "output /srv/shared/web_VARS.fd",
 		{os: "<nvram>/var/lib/libvirt/qemu/nvram/old_VARS.fd</nvram>"}:                                  "variables /var/lib/libvirt/qemu/nvram/old_VARS.fd",
 		{os: "<varstore template='/usr/share/v.json' path='/var/lib/libvirt/qemu/varstore/web.json'/>"}: "firmware /usr/share/v.json",
