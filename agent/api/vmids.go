@@ -12,7 +12,9 @@ type NumberedGuest struct {
 	ID string `json:"id,omitempty"`
 	// Name is absent if that is not known.
 	Name string `json:"name,omitempty"`
-	Host string `json:"host"`
+	// Alias is a name such as "db-101" that only this guest has in rules. It is absent unless the guest has a namesake.
+	Alias string `json:"alias,omitempty"`
+	Host  string `json:"host"`
 }
 
 var vmidRoutes = []route{{

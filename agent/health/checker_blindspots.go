@@ -230,7 +230,7 @@ func (c *Checker) findLostPrivileges() (found findings) {
 	switch hidden := c.opts.State.Info().HiddenPools; {
 	case slices.Contains(hidden, ""): // not even their names are known
 		found.add(PoolUnread, "guests are in resource pools that its token may not read, "+
-			"so it ignores any rules in their comments")
+			"so their rules are unknown, and only drains and operators migrate them")
 	case len(hidden) > 0:
 		found.add(PoolHidden, "its token may no longer read the pool "+names.ListFew(hidden)+
 			": the last rules still hold, but not for new guests")

@@ -31,6 +31,10 @@ type cluster struct {
 	replicas map[string][]string
 	// resources are the guests of all nodes, by vmid.
 	resources map[word]resource
+	// nameCounts says how many of them have each name, in lower case.
+	nameCounts map[string]int
+	// unreadMembers is that of grantHistory.
+	unreadMembers map[string]bool
 	// poolMembers are those of them that have rules from a resource pool.
 	poolMembers map[word]poolMember
 	// address is this node's in the cluster.
@@ -142,6 +146,7 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 
 		last, _ := m.cluster.Last()
 		keepNames(c.resources, last.resources)
+		c.nameCounts, c.unreadMembers = countNames(c.resources), m.readGrants(ctx).unreadMembers
 		if c.poolMembers, err = m.readPoolMembers(ctx, c.resources); err != nil {
 			return c, err
 		}

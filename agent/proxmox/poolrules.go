@@ -14,6 +14,7 @@ import (
 	"headroom/agent/managed"
 	"headroom/agent/platform"
 	"headroom/agent/rules"
+	"headroom/internal/blocker"
 	"headroom/internal/names"
 	"headroom/internal/rulekind"
 )
@@ -190,14 +191,14 @@ func (m *Manager) mayReadPool(ctx context.Context, pool string) (bool, error) {
 	return mayRead, err
 }
 
-// hasUnreadPools finds the members of pools among a token's privileges. Those have a path for each of them, and
-// otherwise only for a guest with an ACL.
-func (m *Manager) hasUnreadPools(ctx context.Context, granted privileges) (bool, error) {
+// findUnreadMembers finds the members of pools, by their paths such as /vms/100, among a token's privileges.
+// Those have a path for each of them, and otherwise only for a guest with an ACL.
+func (m *Manager) findUnreadMembers(ctx context.Context, granted privileges) (map[string]bool, error) {
 	members := map[string]bool{}
 
 	for path, given := range granted {
 		if _, mayRead := given[poolPrivilege]; mayRead && strings.HasPrefix(path, "/pool") {
-			return false, nil
+			return nil, nil
 		}
 
 		if strings.HasPrefix(path, "/vms/") {
@@ -206,7 +207,7 @@ func (m *Manager) hasUnreadPools(ctx context.Context, granted privileges) (bool,
 	}
 
 	if len(members) == 0 {
-		return false, nil
+		return nil, nil
 	}
 
 	entries, err := m.fetchACL(ctx)
@@ -214,7 +215,7 @@ func (m *Manager) hasUnreadPools(ctx context.Context, granted privileges) (bool,
 		delete(members, entry.Path)
 	}
 
-	return len(members) > 0, err
+	return members, err
 }
 
 // listPools returns the guest's own pool, and those of its parents that give it a rule.
@@ -231,6 +232,12 @@ func (p poolMember) listPools() map[string]bool {
 
 // applyPoolRules adds the rules of a guest's pool to its own. Those that are nearer to the guest overrule the others.
 func (c *cluster) applyPoolRules(dom *platform.Domain, g *guest, written map[string][]api.Rule) {
+	if _, isKnown := c.poolMembers[g.VMID]; !isKnown && c.unreadMembers["/vms/"+string(g.VMID)] {
+		dom.AddBlocker(
+			blocker.New(blocker.Held, "the unknown rules of its resource pool, which the token may not read"),
+		)
+	}
+
 	var (
 		nearer   []api.Rule
 		lastPool string
@@ -243,7 +250,9 @@ func (c *cluster) applyPoolRules(dom *platform.Domain, g *guest, written map[str
 		}
 
 		rule := c.nameVMID(readTag(tag))
-		namesItself := rules.NamesGuest(rule, string(g.Name)) || rules.NamesGuest(rule, dom.Name)
+		namesItself := slices.ContainsFunc([]string{string(g.Name), dom.Name, dom.Alias}, func(name string) bool {
+			return rules.NamesGuest(rule, name)
+		})
 
 		if !namesItself && !rules.IsOverruled(rule, nearer) {
 			written["tag "+tag+poolOrigin+pool] = []api.Rule{rule}
@@ -257,7 +266,7 @@ const poolOrigin = " in the comment of pool "
 // describeHiddenPools returns platform.HostInfo.HiddenPools. One empty name stands for pools that were never read.
 func (m *Manager) describeHiddenPools(c *cluster) []string {
 	pools := c.listHiddenPools()
-	if grants, _ := m.grants.Last(); grants.hasUnreadPools && len(pools) == 0 {
+	if grants, _ := m.grants.Last(); len(grants.unreadMembers) > 0 && len(pools) == 0 {
 		return []string{""}
 	}
 

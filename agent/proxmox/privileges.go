@@ -21,8 +21,8 @@ var (
 // grantHistory has the grants that the token has now, and those that it has lost since the agent's start.
 type grantHistory struct {
 	held, lost []grant
-	// hasUnreadPools is true if guests are in pools, and the token may read none.
-	hasUnreadPools bool
+	// unreadMembers has the paths of the guests that are in pools, if the token may read no pool.
+	unreadMembers map[string]bool
 }
 
 // update returns the history after a new answer. A grant that the token never had is the operator's choice.
@@ -39,14 +39,16 @@ func (h grantHistory) update(p privileges) (next grantHistory) {
 	return next
 }
 
-// listLostPrivileges keeps its last result while the API fails, which other calls report.
-func (m *Manager) listLostPrivileges(ctx context.Context) (lost []string) {
-	if m.isRemote() {
-		return nil
+// readGrants keeps its last result while the API fails, which other calls report.
+func (m *Manager) readGrants(ctx context.Context) (history grantHistory) {
+	if !m.isRemote() {
+		history, _ = m.grants.Get(ctx, privilegesAge, m.fetchGrants)
 	}
+	return history
+}
 
-	history, _ := m.grants.Get(ctx, privilegesAge, m.fetchGrants)
-	for _, g := range history.lost {
+func (m *Manager) listLostPrivileges(ctx context.Context) (lost []string) {
+	for _, g := range m.readGrants(ctx).lost {
 		lost = append(lost, g.privilege+" on "+g.path)
 	}
 	return lost
@@ -60,8 +62,8 @@ func (m *Manager) fetchGrants(ctx context.Context) (grantHistory, error) {
 	}
 
 	next := last.update(answer)
-	if next.hasUnreadPools, err = m.hasUnreadPools(ctx, answer); err != nil {
-		next.hasUnreadPools = last.hasUnreadPools
+	if next.unreadMembers, err = m.findUnreadMembers(ctx, answer); err != nil {
+		next.unreadMembers = last.unreadMembers
 	}
 
 	if slices.Contains(next.lost, migrateGrant) != slices.Contains(last.lost, migrateGrant) {

@@ -106,17 +106,3 @@ func (c *cluster) listOthersWithTag(g *guest, tag string) (others []resource) {
 	slices.SortFunc(others, func(a, b resource) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.VMID, b.VMID)) })
 	return others
 }
-
-// nameUniquely returns a name that matches only this guest in a rule. It has the vmid if any guest of the cluster is a namesake.
-func (c *cluster) nameUniquely(r *resource) string {
-	if isUnnamed(r.Name, r.VMID) {
-		return nameWithID(r.Name, r.VMID)
-	}
-
-	for vmid, other := range c.resources {
-		if vmid != r.VMID && strings.EqualFold(string(other.Name), string(r.Name)) {
-			return nameWithID(r.Name, r.VMID)
-		}
-	}
-	return string(r.Name)
-}

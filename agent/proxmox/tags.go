@@ -12,7 +12,6 @@ import (
 	"headroom/agent/managed"
 	"headroom/agent/platform"
 	"headroom/agent/rules"
-	"headroom/internal/rulekind"
 )
 
 // tagPrefix begins the tags that are rules: headroom.KIND, headroom.KIND.VALUE or headroom.KIND.LEVEL.VALUE.
@@ -25,6 +24,8 @@ var valuePrefixes = []string{"group", "zone", "zones"}
 
 // applyRules gives a guest the rules of its tags, of its pool and of HA.
 func (c *cluster) applyRules(dom *platform.Domain, g *guest) {
+	c.addUniqueAlias(dom, g)
+
 	written := readTags(string(g.Tags))
 	for _, tagged := range written {
 		tagged[0] = c.nameVMID(tagged[0])
@@ -38,25 +39,6 @@ func (c *cluster) applyRules(dom *platform.Domain, g *guest) {
 		rules.AddContradiction(dom, ours, theirs)
 	}
 	c.applyBalancer(dom)
-}
-
-// nameVMID lets a rule give the vmid of a guest, which outlasts its name. A guest with that number as its name comes first.
-func (c *cluster) nameVMID(r api.Rule) api.Rule {
-	other, isVMID := c.resources[word(r.Value)]
-	if !isVMID || rulekind.Find(strings.ToLower(r.Kind)).Subject != rulekind.VMs {
-		return r
-	}
-
-	for _, g := range c.resources {
-		if string(g.Name) == r.Value {
-			return r
-		}
-	}
-
-	if r.Value = string(other.Name); isUnnamed(other.Name, other.VMID) {
-		r.Value = nameWithID(other.Name, other.VMID)
-	}
-	return r
 }
 
 func splitTags(tags string) []string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"headroom/agent/api"
 	"headroom/agent/cluster"
@@ -67,9 +68,32 @@ func (s *Source) ListVMIDs(ctx context.Context) []api.NumberedGuest {
 		numbered = append(numbered, guest)
 	}
 
+	aliases := listNamesakeAliases(defined)
+	for i := range numbered {
+		numbered[i].Alias = aliases[numbered[i].VMID]
+	}
+
 	slices.SortFunc(numbered, func(a, b api.NumberedGuest) int { return names.Compare(a.VMID, b.VMID) })
 
 	return numbered
+}
+
+// listNamesakeAliases returns those of the guests that share their name, by vmid.
+func listNamesakeAliases(defined map[string]platform.ListedGuest) map[string]string {
+	counts := map[string]int{}
+	for _, g := range defined {
+		counts[strings.ToLower(g.Name)]++
+	}
+
+	aliases := map[string]string{}
+
+	for reference, g := range defined {
+		if counts[strings.ToLower(g.Name)] > 1 {
+			aliases[names.FindVMID(reference)] = g.Alias
+		}
+	}
+
+	return aliases
 }
 
 // fetchRoster asks the platform for the guests of the cluster, or else the hosts.

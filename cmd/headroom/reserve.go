@@ -75,8 +75,8 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("%w: --release takes only the name", cli.ErrUsage)
 	case c.release:
 		r, err = c.releaseHold(cmd.Context(), args[0])
-		if errors.Is(err, api.ErrNotFound) && c.nameVMID(args[0]) != args[0] {
-			r, err = c.releaseHold(cmd.Context(), c.nameVMID(args[0]))
+		if errors.Is(err, api.ErrNotFound) {
+			r, err = c.releaseByVMID(cmd.Context(), args[0], err)
 		}
 	default:
 		r, err = c.holdCapacity(cmd.Context(), args[0])

@@ -50,18 +50,18 @@ func (e *env) findNumberedGuest(word string) (api.NumberedGuest, bool) {
 	return guests[i], true
 }
 
-// respellVMID is nameVMID, but returns the UUID of a guest that runs.
+// respellVMID returns the UUID for the vmid of a guest that runs, or else its name, and any other word as it is.
 func (e *env) respellVMID(word string) string {
 	guest, _ := e.findNumberedGuest(word)
 
 	return cmp.Or(guest.ID, guest.Name, word)
 }
 
-// nameVMID returns the name for the vmid of a guest, and any other word as it is.
+// nameVMID returns for a vmid a name that no other guest has, such as "db" or "db-101", and any other word as it is.
 func (e *env) nameVMID(word string) string {
 	guest, _ := e.findNumberedGuest(word)
 
-	return cmp.Or(guest.Name, word)
+	return cmp.Or(guest.Alias, guest.Name, word)
 }
 
 // respellRules replaces vmids with names, by which rules refer to guests.

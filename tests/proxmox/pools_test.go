@@ -86,7 +86,50 @@ func TestPoolGivesRulesToItsPresentAndFutureGuests(t *testing.T) {
 	})
 }
 
-func TestPoolThatWasNeverReadIsNamed(t *testing.T) {
+// expectHeld checks whether the optional migrations of a guest of h0 are held.
+func (s *simulation) expectHeld(name string, want bool) {
+	s.t.Helper()
+
+	vm, err := s.clientOf("h0").Destinations(s.ctx, name)
+	s.failOn(err)
+
+	if slices.ContainsFunc(vm.Blockers, func(b api.Blocker) bool { return b.Code == "held" }) != want {
+		s.t.Errorf("%s is to be held: %t; it has %+v", name, want, vm.Blockers)
+	}
+}
+
+func TestVMIDInARuleNamesNoNamesake(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.buildCephSite()
+		s.addToPool(100, "web", "h0", "", "headroom.anti-affinity.111")
+		s.addToPool(101, "app", "h1", "", "headroom.anti-affinity.rds-111")
+		s.addToPool(102, "api", "h2", "", "headroom.anti-affinity.web-100")
+		s.addToPool(110, "rds", "h0", "", "")
+		s.addToPool(111, "rds", "h1", "", "")
+		s.startAgents()
+
+		report, err := s.operator.CheckRules(s.ctx, "")
+		s.failOn(err)
+
+		want := map[string]bool{"web": false, "app": true, "api": false}
+		for _, r := range report.Rules {
+			if isBroken := r.State == api.RuleBroken; isBroken != want[r.VMName] || !isBroken && r.Warning() != "" {
+				t.Errorf("the rule %q of %s is %s: %s", r.Rule, r.VMName, r.State, r.Note)
+			}
+		}
+
+		if len(report.Rules) != len(want) {
+			t.Errorf("the rules are %+v", report.Rules)
+		}
+
+		guests, err := s.operator.ListVMIDs(s.ctx)
+		if err != nil || len(guests) != 5 || guests[0].Alias != "" || guests[4].Alias != "rds-111" {
+			t.Errorf("the guests are %+v: %v", guests, err)
+		}
+	})
+}
+
+func TestPoolThatWasNeverReadHoldsItsGuests(t *testing.T) {
 	simulate(t, equalNodes[:2], func(s *simulation) {
 		s.buildCephSite()
 		s.noAccess = map[string]string{"/vms/100": "guest@pve"}
@@ -102,11 +145,14 @@ func TestPoolThatWasNeverReadIsNamed(t *testing.T) {
 
 		s.expectProblem("pool_unread", true)
 		s.expectProblem("pool_hidden", false)
+		s.expectHeld("db", true)
+		s.expectHeld("web", false)
 
 		s.setPoolPrivilege(true)
 		time.Sleep(3 * time.Minute)
 
 		s.expectProblem("pool_unread", false)
+		s.expectHeld("db", false)
 	})
 }
 
