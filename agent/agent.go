@@ -174,5 +174,8 @@ func New(o Options) (*Agent, error) {
 // Reload takes over the settings of next that can change while the agent runs. Call it from one goroutine.
 func (a *Agent) Reload(next config.Config) error { return a.state.Reload(next) }
 
+// IsStopExtended reports whether the agent is stopping, and needs more time for a migration that must not be aborted.
+func (a *Agent) IsStopExtended() bool { return a.migrator.IsStopExtended() }
+
 // IsAlive reports whether the agent has sampled its VMs within the limit.
 func (a *Agent) IsAlive(limit time.Duration) bool { return a.state.IsAlive(limit) }

@@ -30,8 +30,16 @@ type Features struct {
 	Files         safety.FileJudge
 	Images        ImageCleaner
 	Prerequisites MigrationChecker
+	Switchovers   SwitchoverWatcher
 	// CounterPoller decides from the VMs' activity whose counters Driver.ReadCounters reads anew.
 	CounterPoller *platform.CounterPoller
+}
+
+// SwitchoverWatcher is for a driver whose copies go through the agent.
+type SwitchoverWatcher interface {
+	// IsSwitchoverStalled reports whether a migration from or to this host seems to wait for the flush of its disks.
+	// The end of its connection could then leave the VM paused for good.
+	IsSwitchoverStalled(ctx context.Context) bool
 }
 
 // Evacuator describes an HA manager with a maintenance mode.

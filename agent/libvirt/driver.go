@@ -162,12 +162,18 @@ func (d *Driver) Features() driver.Features {
 		Definitions:   d,
 		Files:         d,
 		Prerequisites: d,
+		Switchovers:   d,
 		CounterPoller: &d.counters,
 	}
 	if d.cleanup != nil {
 		features.Images = imageCleaner{d.cleanup}
 	}
 	return features
+}
+
+// IsSwitchoverStalled implements driver.SwitchoverWatcher.
+func (d *Driver) IsSwitchoverStalled(ctx context.Context) bool {
+	return d.tunnel != nil && d.tunnel.IsMemoryStalled() || d.IsAnyFlushing(ctx)
 }
 
 // Run runs the migrations, and follows libvirt's events.

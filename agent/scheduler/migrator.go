@@ -47,6 +47,8 @@ type Migrator struct {
 	handovers  handovers
 	linkShares linkShares
 	stopping   atomic.Bool // no migration begins any more
+
+	isStopExtended atomic.Bool
 }
 
 // Connect completes the Migrator. Call it once, before the driver runs.

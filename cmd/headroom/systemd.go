@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -33,15 +34,34 @@ func (s *service) start(ctx context.Context) (stop func()) {
 		s.log.Warn("watchdog not used", "err", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	stopped := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
 		s.run(ctx, limit)
 		s.notify(daemon.SdNotifyStopping)
-	}()
+		s.extendStop(stopped, s.agent.IsStopExtended)
+	})
 	return func() {
 		cancel()
-		<-done
+		close(stopped)
+		running.Wait()
+	}
+}
+
+// extendStop keeps systemd from killing an agent that needs more time than the unit's TimeoutStopSec=.
+func (s *service) extendStop(stopped <-chan struct{}, isExtended func() bool) {
+	const interval, extension = 5 * time.Second, time.Minute
+
+	for {
+		if isExtended() {
+			s.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", extension.Microseconds()))
+		}
+
+		select {
+		case <-time.After(interval):
+		case <-stopped:
+			return
+		}
 	}
 }
 

@@ -36,6 +36,21 @@ func listenAsSystemd(t *testing.T) (next func() string) {
 	}
 }
 
+func TestSystemdHearsOnlyOfAnExtendedStop(t *testing.T) {
+	next := listenAsSystemd(t)
+	stopped := make(chan struct{})
+	close(stopped)
+
+	s := &service{}
+	s.extendStop(stopped, func() bool { return false })
+	s.notify("STATUS=first")
+	s.extendStop(stopped, func() bool { return true })
+
+	if got := next() + " " + next(); got != "STATUS=first EXTEND_TIMEOUT_USEC=60000000" {
+		t.Errorf("systemd got %q", got)
+	}
+}
+
 // TestReloadOnSIGHUP runs the agent as systemd does, and reloads a good and a bad file.
 func TestReloadOnSIGHUP(t *testing.T) {
 	next := listenAsSystemd(t)

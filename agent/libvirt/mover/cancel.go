@@ -98,6 +98,17 @@ func (m *Manager) awaitFlush(ctx context.Context, vm planner.VMID, route *Route)
 	return true
 }
 
+// IsAnyFlushing reports whether an outgoing migration is in the state for which awaitFlush waits.
+func (m *Manager) IsAnyFlushing(ctx context.Context) bool {
+	for vm, route := range m.routes.Range {
+		if m.isFlushing(ctx, vm.(planner.VMID), route.(*Route)) {
+			return true
+		}
+	}
+
+	return false
+}
+
 func (m *Manager) isFlushing(ctx context.Context, vm planner.VMID, route *Route) bool {
 	const answerTime, maxControlBytes = 500 * time.Millisecond, 64 << 10
 	if route.AwaitsDestination == nil || route.HasSentMemory == nil || route.BytesSent == nil || !route.HasSentMemory() {

@@ -71,6 +71,9 @@ func TestHangingPreparationIsCancelled(t *testing.T) {
 		b.noProgress = 0
 		b.startHanging(waitsForDestination)
 		time.Sleep(10 * time.Second)
+		if b.nodes["a"].manager.IsAnyFlushing(b.t.Context()) {
+			t.Error("a migration that waits for its destination would delay the agent's stop")
+		}
 		if err := b.nodes["a"].manager.Cancel(b.t.Context(), vmID, "root"); err != nil {
 			b.t.Fatal(err)
 		}
@@ -102,9 +105,15 @@ func TestHangingQEMUStallsWithoutADecision(t *testing.T) {
 		if now := source.Snapshot(); len(now.Stalled) != 1 || len(now.Outgoing) != 1 || !b.hasAlarm("has not answered") {
 			t.Errorf("want an open, stalled migration with an alarm, got %+v", now)
 		}
+		if !source.IsAnyFlushing(b.t.Context()) {
+			t.Error("the agent may stop during the flush")
+		}
 		release()
 		b.settle(5 * time.Second)
 		b.wantRunner("a")
+		if source.IsAnyFlushing(b.t.Context()) {
+			t.Error("the agent may not stop after the migration")
+		}
 	})
 }
 

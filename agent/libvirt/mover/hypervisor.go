@@ -151,6 +151,8 @@ func (m *Manager) migrateLive(ctx context.Context, e negotiate.StartMigration) (
 	route, err := m.opts.OpenRoute(ctx, e)
 	if err == nil {
 		m.cancels.Store(e.VM, func(ctx context.Context) { m.abortRoute(ctx, e.VM, &route) })
+		m.routes.Store(e.VM, &route)
+		defer m.routes.Delete(e.VM)
 		if err = cmp.Or(m.holdAutostart(ctx, e.VM), m.checkRunState(ctx, e.VM), context.Cause(ctx)); err == nil {
 			r, err = m.copyVM(context.WithoutCancel(ctx), e, route)
 		}

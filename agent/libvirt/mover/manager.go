@@ -149,6 +149,7 @@ type Manager struct {
 	stopped chan struct{} // closed when Run has stopped
 
 	copyQueue          copyQueue
+	routes             sync.Map // the *Route of each live copy that is under way, by VM
 	memorySent         sync.Map // Route.HasSentMemory of the copies under way that have one, by VM
 	synchronousMirrors sync.Map // the VMs whose writes wait for the copy of their disks
 

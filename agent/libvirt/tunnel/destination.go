@@ -27,6 +27,8 @@ const (
 	// host could keep the others from sending VMs.
 	copyGrace   = time.Hour
 	slowestCopy = 8 // MiB/s
+	// memoryPause is longer than the pauses of a copy that advances.
+	memoryPause = 500 * time.Millisecond
 	// maxRequest bounds the request for a stream.
 	maxRequest = 4 << 10
 )
@@ -73,6 +75,7 @@ type tunnel struct {
 	cleared  chan struct{} // closed when it has ended and left nothing
 	conns    atomic.Int32  // for memory and disks
 	usedAt   atomic.Int64  // since started, in nanoseconds
+	memoryAt atomic.Int64  // the same for the last bytes of memory; 0: none have come
 	received compression.Totals
 	started  time.Time
 	limit    time.Duration // of the whole migration
@@ -85,6 +88,27 @@ func newTunnel(from mesh.HostID, ask request, limit time.Duration) *tunnel {
 }
 
 func (t *tunnel) touch() { t.usedAt.Store(int64(time.Since(t.started))) }
+
+func (t *tunnel) touchMemory() {
+	t.touch()
+	t.memoryAt.Store(t.usedAt.Load())
+}
+
+// IsMemoryStalled reports whether the memory of an incoming VM has stopped coming, as while its source flushes the disks.
+// For any other cause, the source soon ends the tunnel.
+func (d *Destination) IsMemoryStalled() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for _, t := range d.tunnels {
+		memoryAt := time.Duration(t.memoryAt.Load())
+		if memoryAt > 0 && time.Since(t.started)-memoryAt > memoryPause {
+			return true
+		}
+	}
+
+	return false
+}
 
 // Accept answers a request for a stream: it is a mesh.StreamHandler.
 func (d *Destination) Accept(ctx context.Context, from mesh.HostID, body []byte) (func(mesh.Stream) error, error) {
@@ -337,6 +361,9 @@ func (d *Destination) acceptData(from mesh.HostID, ask request) (func(mesh.Strea
 		forth := func(to io.Writer, from io.Reader) error {
 			if forDisks && d.GuardSpace != nil {
 				to = meteredWriter{to, func(bytes int) error { return d.GuardSpace(ask.VM, bytes) }}
+			}
+			if !forDisks {
+				return copyBytes(to, from, t.touchMemory)
 			}
 			return back(to, from)
 		}

@@ -273,6 +273,10 @@ func TestTunnel(t *testing.T) {
 	calls := bytes.Join([][]byte{call(ProcOpen, 1, qemuURI, 0), h.prepare(), finish}, nil)
 	h.exchange(control, calls)
 
+	if h.destination.IsMemoryStalled() {
+		t.Error("the memory is stalled before its copy")
+	}
+
 	qemu := listen(t, h.dataPath())
 	defer qemu.Close()
 	memory := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
@@ -292,6 +296,11 @@ func TestTunnel(t *testing.T) {
 		if err := conn.Close(); err != nil {
 			t.Error(err)
 		}
+	}
+
+	time.Sleep(memoryPause + 50*time.Millisecond)
+	if !h.destination.IsMemoryStalled() {
+		t.Error("the destination may stop while its source sends nothing")
 	}
 
 	if err := control.Close(); err != nil {
