@@ -53,11 +53,11 @@ type joinCmd struct {
 
 func (c *joinCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "join TOKEN",
+		Use:   "join -",
 		Short: "Make this host a member of a cluster",
 		Long: `Make this host a member of a cluster. ` + "`headroom invite`" + ` prints the token, on the machine
-with the key of the cluster's certificate authority. Give - as TOKEN, and paste the token. On the
-command line, other users could read it in the process list, and sudo would log it.
+with the key of the cluster's certificate authority. Paste the token when this command asks for it.
+It is read from standard input, so that neither the process list nor sudo's log shows it.
 
 The command makes a key for this host, gets its certificate, and writes the settings of
 the cluster to the configuration. Then it enables and restarts the agent, waits until it has found
@@ -75,13 +75,14 @@ Undo it with ` + "`headroom leave`" + `.`,
 			if args[0] == "-" {
 				return c.joinFromInput(cmd.Context(), cmd.InOrStdin())
 			}
+			// A token on the command line is exposed already. A refusal would leave it unspent.
 			return c.join(cmd.Context(), args[0])
 		},
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
 	cmd.Flags().StringVar(&c.bind, "bind", "",
 		"`IP:PORT` of this host for the other hosts (default: the address that reaches the other machine, and port "+strconv.Itoa(gossipPort)+")")
-	cmd.Flags().BoolVar(&c.stdio, "stdio", false, "with - as TOKEN, reach the inviter through standard input and output")
+	cmd.Flags().BoolVar(&c.stdio, "stdio", false, "reach the inviter through standard input and output")
 	cmd.Flags().Lookup("stdio").Hidden = true
 	return cmd
 }
