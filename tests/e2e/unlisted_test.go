@@ -6,6 +6,8 @@ import (
 )
 
 // The hosts of a lab see each other's processes, but only the third runs the VM.
+//
+//ci:commands
 func TestHostWithAnUnlistedVMMayNotBeRebooted(t *testing.T) {
 	s := newStorageSite(t)
 	s.mustRun(2, "qemu-system-x86_64 -name app -m 32 -S -display none -nodefaults -daemonize -pidfile $PWD/app.pid")
