@@ -27,8 +27,8 @@ func (c *agentCmd) newCommand() *cobra.Command {
 this command. The log goes to standard error.
 
 Before it stops, the agent waits up to two minutes for running migrations.
-Then it aborts them, and their VMs keep running on the source host. Only a switchover that
-waits for hung storage delays the stop until the storage answers.
+Then it aborts them, and their VMs keep running on the source host. A switchover that
+waits for hung storage delays the stop.
 
 On SIGHUP the agent reads the configuration file again. The log says which changed
 settings need a restart. If the file has an error, the old settings remain in effect.`,

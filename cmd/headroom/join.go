@@ -56,8 +56,7 @@ func (c *joinCmd) newCommand() *cobra.Command {
 		Use:   "join -",
 		Short: "Make this host a member of a cluster",
 		Long: `Make this host a member of a cluster. ` + "`headroom invite`" + ` prints the token, on the machine
-with the key of the cluster's certificate authority. Paste the token when this command asks for it.
-It is read from standard input, so that neither the process list nor sudo's log shows it.
+with the key of the cluster's certificate authority. Paste the token on standard input.
 
 The command makes a key for this host, gets its certificate, and writes the settings of
 the cluster to the configuration. Then it enables and restarts the agent, waits until it has found
