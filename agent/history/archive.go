@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"os"
@@ -173,10 +174,11 @@ func writeToPartition(db *database, chunks []archivedChunk) error {
 	return db.compactIfDue()
 }
 
-// deletePeriods deletes the partitions whose period has expired.
+// deletePeriods deletes the partitions whose period has expired. It asks in the order of time.
 func (a *archive) deletePeriods(hasExpired func(period) bool) error {
 	scratch := filepath.Join(a.dir, scratchName)
-	for _, p := range a.listPartitions() {
+	compareStarts := func(a, b *partition) int { return cmp.Compare(a.first, b.first) }
+	for _, p := range slices.SortedFunc(slices.Values(a.listPartitions()), compareStarts) {
 		if !hasExpired(p.period) {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -138,7 +139,7 @@ func BenchmarkFootprint(b *testing.B) {
 // chunkTotals returns the size of all chunks of a tier with their keys, and the number of
 // points in them.
 func chunkTotals(b *testing.B, s *Store, step int64) (bytes, points float64) {
-	first, last, _ := s.keptChunks(s.opt.Now(), step)
+	first, last := s.findPresentChunks(slices.Index(s.steps, step))
 	for _, m := range s.vms {
 		for number := first; number <= last; number++ {
 			cols, err := s.readChunk(chunkID{step, number, m.id, m.name}, nil)

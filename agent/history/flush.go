@@ -186,6 +186,11 @@ func (s *Store) writeLogs(entries [][]logEntry, changed []*vm) error {
 			return classifyError(err)
 		}
 	}
+	if len(changed) > 0 {
+		if err := wb.Set([]byte{prefixKeeper}, nil); err != nil {
+			return classifyError(err)
+		}
+	}
 	type written struct {
 		tier int
 		ref  logRef

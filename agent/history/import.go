@@ -52,6 +52,15 @@ func (s *Store) Import(k Key, points []Point) error {
 	return nil
 }
 
+// Commit returns when all imports so far are on the disk.
+func (s *Store) Commit() error {
+	if err := s.Flush(); err != nil {
+		return err
+	}
+
+	return s.Sync()
+}
+
 // importIntoTier stores the quantized values of points. Successive ones in the same bucket are averaged. The caller holds mu.
 func (s *Store) importIntoTier(m *vm, signal Signal, tier int, points []Point, values []point) {
 	now := s.opt.Now()

@@ -70,3 +70,17 @@ func TestImportReachesAllCoarseTiers(t *testing.T) {
 		t.Errorf("hourly points %+v, error %v; want a mean of 2 and a peak of 4", got, err)
 	}
 }
+
+func TestCommittedImportOutlastsACrash(t *testing.T) {
+	c, dir := &clock{now: epoch}, t.TempDir()
+	s := openTest(t, dir, c, nil)
+	points := listHourlyPoints(epoch, 20)
+
+	must(t, s.Import(webDemand, points))
+	must(t, s.Commit())
+
+	got, err := openTest(t, copyCrashed(t, dir), c, nil).Range(webDemand, points[0].At, epoch, importedStep)
+	if err != nil || len(got) != len(points) {
+		t.Errorf("%d of %d points are left: %v", len(got), len(points), err)
+	}
+}

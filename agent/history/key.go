@@ -15,11 +15,13 @@ import (
 //	'w' step(4) sequence(8)           one log value
 //	'r' len(1) kind time(8) id        one record; time in ns since 1970
 //	'i' len(1) kind id                where the record of an id stands: time(8)
+//	'k'                               written after 'n' by a program that keeps the revisions
 //	'b' name                          one blob
 const (
 	prefixVM      = 'v'
 	prefixPromise = 'p'
 	prefixNext    = 'n'
+	prefixKeeper  = 'k'
 	prefixChunk   = 'c'
 	prefixLog     = 'w'
 	prefixRecord  = 'r'

@@ -31,7 +31,8 @@ type Record struct {
 }
 
 // PutRecord stores a record. It replaces the one with the same kind and ID, even if the time
-// differs. kind has 1 to 64 bytes, id 1 to 512, value at most 256 KiB. After a power failure
+// differs, but keeps a time that is in the future: a clock that is behind must not age a record.
+// kind has 1 to 64 bytes, id 1 to 512, value at most 256 KiB. After a power failure
 // those since the last [Store.Sync] may be missing.
 func (s *Store) PutRecord(kind string, at time.Time, id string, value []byte) error {
 	if kind == "" || len(kind) > maxKind || id == "" || len(id) > maxName || len(value) > maxRecord || at.UnixNano() < 0 {
@@ -45,6 +46,9 @@ func (s *Store) PutRecord(kind string, at time.Time, id string, value []byte) er
 		err = classifyError(s.db.Update(func(txn *badger.Txn) error {
 			if old, err := txn.Get(index); err == nil {
 				before, err := old.ValueCopy(nil)
+				if err == nil && len(before) == 8 && s.isInFuture(decodeStamp(before)) {
+					at, stamp = decodeStamp(before), before
+				}
 				if err == nil && len(before) == 8 && string(before) != string(stamp) {
 					if err := txn.Delete(append(append(recordPrefix(prefixRecord, kind), before...), id...)); err != nil {
 						return err
@@ -62,6 +66,12 @@ func (s *Store) PutRecord(kind string, at time.Time, id string, value []byte) er
 	}
 	return nil
 }
+
+func decodeStamp(stamp []byte) time.Time {
+	return time.Unix(0, int64(binary.BigEndian.Uint64(stamp))).UTC()
+}
+
+func (s *Store) isInFuture(at time.Time) bool { return at.After(s.opt.Now().Add(futureMargin)) }
 
 // Sync returns when all records are on the disk. A busy disk may take seconds.
 func (s *Store) Sync() error {
@@ -125,7 +135,7 @@ func (s *Store) Record(kind, id string) (r Record, ok bool, err error) {
 	if err != nil || !ok || len(stamp) != 8 {
 		return Record{}, false, err
 	}
-	at := time.Unix(0, int64(binary.BigEndian.Uint64(stamp))).UTC()
+	at := decodeStamp(stamp)
 	value, ok, err := s.readFramed(frameRecord, recordKey(kind, at, id), maxRecord)
 	return Record{kind, at, id, value}, ok, err
 }

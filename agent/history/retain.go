@@ -19,15 +19,15 @@ const maxSwept = 100_000
 
 // Sweep deletes chunks and records that are too old, and VMs without samples. Run calls it.
 func (s *Store) Sweep() error {
-	now := s.opt.Now()
+	now := s.newExpiry()
 	var keys [][]byte
 	var err error
-	for _, find := range []func(time.Time) ([][]byte, error){s.oldChunks, s.oldLogs, s.oldRecords} {
+	for _, find := range []func(*expiry) ([][]byte, error){s.oldChunks, s.oldLogs, s.oldRecords} {
 		found, findErr := find(now)
 		keys, err = append(keys, found...), errors.Join(err, findErr)
 	}
 	if err == nil {
-		err = errors.Join(s.deleteKeys(keys), s.deleteOldPeriods(now))
+		err = errors.Join(s.deleteKeys(keys), s.deleteOldPeriods(s.newExpiry()))
 	}
 	if err != nil {
 		return fmt.Errorf("history sweep: %w", err)
@@ -40,49 +40,40 @@ func (s *Store) Sweep() error {
 	return nil
 }
 
-func (s *Store) deleteOldPeriods(now time.Time) error {
+func (s *Store) deleteOldPeriods(now *expiry) error {
 	s.flushMu.Lock()
 	defer s.flushMu.Unlock()
 	if s.db.IsClosed() {
 		return errClosed
 	}
-	return s.archive.deletePeriods(func(p period) bool {
-		first, last, isKnown := s.keptChunks(now, p.step)
-		return !isKnown || p.end <= first || p.first > last
-	})
+	return s.archive.deletePeriods(func(p period) bool { return !now.keepsChunks(p) })
 }
 
-// keptChunks returns the first and the last chunk to keep of the tier with a step. ok is false
-// if there is no such tier, because the configuration has changed. Chunks more than a day in
-// the future are not kept: they come from a time when the clock was wrong.
-func (s *Store) keptChunks(now time.Time, step int64) (first, last int64, ok bool) {
-	for t, st := range s.steps {
-		if st == step {
-			first = max(0, now.Add(-s.opt.Tiers[t].Keep).Unix())
-			last = max(0, now.Add(24*time.Hour).Unix())
-			return first / (step * chunkPoints), last / (step * chunkPoints), true
-		}
-	}
-	return 0, 0, false
+// findPresentChunks returns the first and the last chunk of a tier that is current by the host's clock.
+func (s *Store) findPresentChunks(tier int) (first, last int64) {
+	now, length := s.opt.Now(), s.steps[tier]*chunkPoints
+	return max(0, now.Add(-s.opt.Tiers[tier].Keep).Unix()) / length, max(0, now.Add(futureMargin).Unix()) / length
 }
 
 // oldChunks returns the keys of the chunks to delete. Keys are sorted by step and time, so
 // that it can skip the chunks to keep.
-func (s *Store) oldChunks(now time.Time) ([][]byte, error) {
+func (s *Store) oldChunks(now *expiry) ([][]byte, error) {
 	var keys [][]byte
 	err := classifyError(s.db.View(func(txn *badger.Txn) error {
 		o := badger.DefaultIteratorOptions
 		o.Prefix, o.PrefetchValues = []byte{prefixChunk}, false
 		it := txn.NewIterator(o)
 		defer it.Close()
+		var expired period
 		for it.Rewind(); it.Valid() && len(keys) < maxSwept; {
 			key := it.Item().KeyCopy(nil)
 			step, chunk, ok := splitTierKey(key)
-			first, last, known := s.keptChunks(now, step)
-			if ok && known && chunk >= first && chunk <= last {
-				it.Seek(chunkPrefix(step, last+1))
+			span := period{step: step, first: chunk, end: chunk + 1}
+			if ok && span != expired && now.keepsChunks(span) {
+				it.Seek(chunkPrefix(step, span.end))
 				continue
 			}
+			expired = span
 			keys = append(keys, key)
 			it.Next()
 		}
@@ -92,12 +83,12 @@ func (s *Store) oldChunks(now time.Time) ([][]byte, error) {
 }
 
 // oldLogs returns the keys of log values of tiers that no longer exist.
-func (s *Store) oldLogs(now time.Time) ([][]byte, error) {
+func (s *Store) oldLogs(now *expiry) ([][]byte, error) {
 	var keys [][]byte
 	err := s.scan([]byte{prefixLog}, false, func(item *badger.Item) (bool, error) {
 		key := item.KeyCopy(nil)
 		step, _, ok := splitTierKey(key)
-		if _, _, known := s.keptChunks(now, step); !ok || !known {
+		if _, known := now.findTier(step); !ok || !known {
 			keys = append(keys, key)
 		}
 		return len(keys) < maxSwept, nil
@@ -107,9 +98,8 @@ func (s *Store) oldLogs(now time.Time) ([][]byte, error) {
 
 // oldRecords returns the keys of records that are too old or too many, and of their index
 // entries.
-func (s *Store) oldRecords(now time.Time) ([][]byte, error) {
+func (s *Store) oldRecords(now *expiry) ([][]byte, error) {
 	var keys [][]byte
-	cutoff := now.Add(-s.opt.KeepRecords)
 	count := map[string]int{}
 	err := s.scan([]byte{prefixRecord}, false, func(item *badger.Item) (bool, error) {
 		if kind, _, _, ok := splitRecordKey(item.Key()); ok {
@@ -122,7 +112,7 @@ func (s *Store) oldRecords(now time.Time) ([][]byte, error) {
 	}
 	err = s.scan([]byte{prefixRecord}, false, func(item *badger.Item) (bool, error) {
 		kind, at, id, ok := splitRecordKey(item.Key())
-		if !ok || at.Before(cutoff) || count[kind] > s.opt.MaxRecords {
+		if !ok || now.findAge(at, at, s.opt.KeepRecords) == ageExpired || count[kind] > s.opt.MaxRecords {
 			keys = append(keys, item.KeyCopy(nil), indexKey(kind, id))
 			count[kind]--
 		}
@@ -133,21 +123,20 @@ func (s *Store) oldRecords(now time.Time) ([][]byte, error) {
 
 // oldVMs returns the VMs without points in any tier. If there are nearly as many VMs as there
 // may be, it also returns those that have been without samples for longest, to make room.
-func (s *Store) oldVMs(now time.Time) []string {
+func (s *Store) oldVMs(now *expiry) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cutoff := now.Add(-s.findLongestRetention()).Unix()
+	cutoff := now.findEarliest().Add(-s.findLongestRetention()).Unix()
 	all := make([]*vm, 0, len(s.vms))
 	for _, m := range s.vms {
-		m.last = min(m.last, now.Add(24*time.Hour).Unix())
 		all = append(all, m)
 	}
 	slices.SortFunc(all, func(a, b *vm) int { return cmp.Compare(a.last, b.last) })
 	tooMany := len(all) - s.opt.MaxVMs*3/4
-	gone := now.Add(-24 * time.Hour).Unix()
 	var out []string
 	for i, m := range all {
-		if m.last < cutoff || i < tooMany && m.last < gone {
+		isGone := now.times[0].Sub(time.Unix(m.last, 0)).Abs() > futureMargin
+		if m.last < cutoff || i < tooMany && isGone {
 			out = append(out, m.name)
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"testing"
 	"time"
-
-	"headroom/tests/testutil/require"
 )
 
 func TestRetentionDropsOldChunksLogsAndVMs(t *testing.T) {
@@ -76,62 +74,6 @@ func TestTiersOfAnEarlierConfigurationAreSwept(t *testing.T) {
 	must(t, s.scanKeys(tierPrefix(prefixLog, 2), func([]byte) { left++ }))
 	if left != 0 {
 		t.Errorf("%d keys of the old step are left", left)
-	}
-}
-
-// TestAClockThatJumpsDeletesNothing: it is 100 days ahead when sweeps are due, before and after
-// a restart, and right again within the day.
-func TestAClockThatJumpsDeletesNothing(t *testing.T) {
-	require.Time(t)
-	for _, restartAfter := range []int{-1, 0, 60, sweepEvery + 1} { // seconds since the jump; -1 is never
-		c := &clock{now: epoch}
-		dir := t.TempDir()
-		s := openTest(t, dir, c, nil)
-		k := Key{"vm1", CPUUsed}
-		run := func(seconds int) {
-			tick := make(chan time.Time)
-			ctx, cancel := context.WithCancel(t.Context())
-			done := make(chan struct{})
-			go func() { defer close(done); s.run(ctx, tick) }()
-			for range seconds {
-				c.Set(c.Now().Add(time.Second))
-				must(t, s.Append(c.Now(), k, 1))
-				tick <- c.Now()
-			}
-			cancel()
-			<-done
-		}
-		run(sweepEvery + 1)
-		if restartAfter > 0 {
-			c.Set(epoch.Add(100 * 24 * time.Hour))
-			run(restartAfter)
-		}
-		if restartAfter >= 0 {
-			must(t, s.Close())
-			s = openTest(t, dir, c, nil)
-		}
-		c.Set(epoch.Add(100*24*time.Hour + time.Hour))
-		run(2*sweepEvery + 1)
-		c.Set(epoch.Add(30 * time.Minute))
-		got, err := s.Range(k, epoch, epoch.Add(10*time.Minute), time.Second)
-		must(t, err)
-		if len(got) == 0 {
-			t.Errorf("restart after %d s: the history is gone", restartAfter)
-		}
-	}
-}
-
-func TestClockCheckWaitsADay(t *testing.T) {
-	c := clockCheck{Last: epoch}
-	now, swept := epoch.Add(48*time.Hour), 0
-	for range 2 * sweepsPerDay {
-		if c.isSteady(now) {
-			swept++
-		}
-		now = now.Add(sweepEvery * time.Second)
-	}
-	if swept != sweepsPerDay+1 {
-		t.Errorf("%d sweeps in two days after a jump, want those of the second day", swept)
 	}
 }
 

@@ -181,9 +181,23 @@ func (s *Store) decodePromise(value []byte) (promise, bool) {
 	return p, err == nil && r.err == nil && string(r.b) == fmt.Sprint(s.opt.Tiers)
 }
 
-// loadPromises must follow loadState. The loss of a period breaks all promises.
+// hasForeignWrites reports whether a program that knows no revisions has changed a VM since this one last has.
+func (s *Store) hasForeignWrites() (isForeign bool) {
+	_ = s.db.View(func(txn *badger.Txn) error { // a missing key is no sign of one
+		own, errOwn := txn.Get([]byte{prefixKeeper})
+		latest, errLatest := txn.Get([]byte{prefixNext})
+		isForeign = errOwn == nil && errLatest == nil && latest.Version() > own.Version()
+
+		return nil
+	})
+
+	return isForeign
+}
+
+// loadPromises must follow loadState. The loss of a period breaks all promises, and so do the writes of another program.
 func (s *Store) loadPromises(hasLostPeriod bool) error {
 	s.promises = promiseChanges{made: map[uint32]promise{}, broken: map[uint32]bool{}}
+	areAllBroken := hasLostPeriod || s.hasForeignWrites()
 
 	return s.scan([]byte{prefixPromise}, true, func(item *badger.Item) (bool, error) {
 		key := item.Key()
@@ -195,7 +209,7 @@ func (s *Store) loadPromises(hasLostPeriod bool) error {
 		value, _ := item.ValueCopy(nil) // one that cannot be read is not valid
 		p, isValid := s.decodePromise(value)
 
-		if m := s.byID[id]; m != nil && isValid && !hasLostPeriod {
+		if m := s.byID[id]; m != nil && isValid && !areAllBroken {
 			m.promise = p
 		} else {
 			s.promises.broken[id] = true

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
 // revisionCase is a store whose VM web has settled history, with a revision that is on the disk.
@@ -81,6 +83,12 @@ func TestRevisionEndsWhenThePastChanges(t *testing.T) {
 			c.importAt(72*time.Hour, 2)
 			must(c, c.store.Flush())
 			c.crash()
+		},
+		"import by a program without revisions": func(c *revisionCase) {
+			next, _, err := c.store.db.get([]byte{prefixNext})
+			must(c, err)
+			must(c, c.store.db.Update(func(txn *badger.Txn) error { return txn.Set([]byte{prefixNext}, next) }))
+			c.restart(nil)
 		},
 		"clock set back": func(c *revisionCase) { c.clock.Add(-2 * time.Hour); c.runFor(time.Minute) },
 		"clock set back during a restart": func(c *revisionCase) {

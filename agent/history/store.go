@@ -41,6 +41,7 @@ type Options struct {
 	Tiers       []Tier           // finest first, each step a multiple of the one before; default DefaultTiers
 	Logger      *slog.Logger     // default slog.Default
 	Now         func() time.Time // default time.Now
+	Clock       *Clock           // default: one that reads Now, and notices its jumps unless Now is set
 	SyncEvery   time.Duration    // how often to sync the disk; default 10 s
 	MinFree     int64            // refuse to write if fewer bytes are free; default 64 MiB
 	KeepRecords time.Duration    // older records are deleted; default 90 days
@@ -59,7 +60,11 @@ func (o *Options) setDefaults() error {
 		o.Logger = slog.Default()
 	}
 	if o.Now == nil {
-		o.Now = time.Now
+		o.Now, o.Clock = time.Now, cmp.Or(o.Clock, NewSystemClock())
+	}
+	if o.Clock == nil {
+		now, start := o.Now, o.Now()
+		o.Clock = NewClock(now, func() time.Duration { return now().Sub(start) })
 	}
 	def := func(v, d time.Duration) time.Duration {
 		if v <= 0 {
@@ -125,7 +130,6 @@ type Store struct {
 	steps []int64 // seconds, per tier
 	db    *database
 	log   *slog.Logger
-	clock clockCheck // of Run
 
 	flushMu  sync.Mutex // one Flush at a time; taken before mu
 	mu       sync.Mutex // guards what follows
@@ -183,7 +187,7 @@ func Open(o Options) (*Store, error) {
 	if err := cmp.Or(s.loadState(), s.loadPromises(hasDamagedPeriod)); err != nil {
 		return nil, fmt.Errorf("history: %w", errors.Join(err, db.close()))
 	}
-	s.clock = s.loadClockCheck()
+	s.restoreClock()
 	s.reportFlush(db.checkSpace())
 	return s, nil
 }
@@ -269,8 +273,8 @@ func (s *Store) Forget(name string) error {
 		return nil
 	}
 	keys := [][]byte{vmKey(m.id), promiseKey(m.id)}
-	for _, step := range s.steps {
-		first, last, _ := s.keptChunks(s.opt.Now(), step)
+	for tier, step := range s.steps {
+		first, last := s.findPresentChunks(tier)
 		for c := max(0, first-1); c <= last; c++ {
 			keys = append(keys, chunkKey(step, c, m.id))
 		}
@@ -308,16 +312,14 @@ func (s *Store) run(ctx context.Context, tick <-chan time.Time) {
 		case <-tick:
 		}
 		flushErr := s.Flush()
-		if n%sweepEvery != 0 {
-			continue
-		}
-		if !s.checkClock() {
-			s.log.Warn("the clock has jumped; old history is kept for another day")
+		maySweep := n%sweepEvery == 0 && s.opt.Clock.countSweep()
+		s.saveClock()
+		if !maySweep {
 			continue
 		}
 		sweep := s.Sweep
 		if flushErr != nil { // deleting keys needs disk space, but deleting a period frees some
-			sweep = func() error { return s.deleteOldPeriods(s.opt.Now()) }
+			sweep = func() error { return s.deleteOldPeriods(s.newExpiry()) }
 		}
 		if err := sweep(); err != nil {
 			s.log.Warn("old history not deleted; trying again later", "err", err)

@@ -86,8 +86,29 @@ type Store struct {
 	records []history.Record            // oldest first
 	synced  []history.Record            // those that a power failure leaves
 	changes map[string]history.Revision // by VM
+	clock   *history.Clock
 	err     error
 }
+
+// Clock returns the same clock each time.
+func (s *Store) Clock() *history.Clock {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.clock == nil {
+		s.clock = history.NewSystemClock()
+	}
+	return s.clock
+}
+
+// SetClock replaces the result of Clock.
+func (s *Store) SetClock(clock *history.Clock) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clock = clock
+}
+
+// Commit is Sync.
+func (s *Store) Commit() error { return s.Sync() }
 
 // Fail makes all further writes fail with err, or succeed again if err is nil.
 func (s *Store) Fail(err error) {
