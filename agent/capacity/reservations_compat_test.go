@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/agent/history"
 	"headroom/agent/history/historytest"
 	"headroom/planner"
 	"headroom/planner/packing"
@@ -15,7 +16,7 @@ func TestReleasedRestartSlot(t *testing.T) {
 	guest := packing.VM{Need: planner.Need{VM: "id-web", Name: "web", Memory: 4096}}
 
 	record := func(t *testing.T, journal *historytest.Journal) {
-		book, err := openBook(journal)
+		book, err := openBook(journal, history.NewSystemClock())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -31,7 +32,7 @@ func TestReleasedRestartSlot(t *testing.T) {
 	}
 
 	promised.ForEachJournal(t, "restart-slot.json", record, func(t *testing.T, journal *historytest.Journal) {
-		book, err := openBook(journal)
+		book, err := openBook(journal, history.NewSystemClock())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,4 +49,26 @@ func TestReleasedRestartSlot(t *testing.T) {
 			t.Errorf("%+v does not wait for the guest with its ID", slot)
 		}
 	})
+}
+
+func TestStoredSharedSlot(t *testing.T) {
+	const stored = `{"name":"guests-of-hv2","kind":"slot","need":{"vm":"guests of id-hv2","memory_mib":512},
+"shares":{"4a5bb81c":512},"epoch":3}`
+
+	guest := packing.VM{Need: planner.Need{VM: "id-web"}}
+	journal := &historytest.Journal{}
+
+	if err := journal.Put("hold/guests-of-hv2", []byte(stored)); err != nil {
+		t.Fatal(err)
+	}
+
+	book, err := openBook(journal, history.NewSystemClock())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	report := packing.HostReport{Holds: book.List()}
+	if report.FindRestartSlot(&guest) == nil || (*book.holds.Load())[0].Epoch != 3 {
+		t.Errorf("read %+v, want a share for web in epoch 3", *book.holds.Load())
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/cluster"
+	"headroom/agent/history"
 	"headroom/agent/records"
 	"headroom/agent/state"
 	"headroom/internal/units"
@@ -66,6 +67,9 @@ func (s *Reservations) answerHold(ctx context.Context, from planner.HostID, r ho
 		o.Need = packing.WithoutForecasts(&asked.Need)
 		o.Need.VM = planner.VMID(packing.CutText(string(o.Need.VM), cluster.MaxName))
 		o.Need.Name = cluster.CleanText(o.Need.Name, cluster.MaxName)
+		if len(asked.Shares) > 0 {
+			o = o.WithShares(asked.Shares)
+		}
 		o = s.keepEarlierSlot(o)
 	case o.Kind == packing.ForNewVM && r.EndsIn <= maxSlotTime:
 		o.Need = packing.WithoutForecasts(&asked.Need)
@@ -95,6 +99,8 @@ func checkHold(o *packing.Reservation, now time.Time) error {
 		why = fmt.Sprintf("give a reason of one line and at most %d bytes", maxReason)
 	case !(o.Cores >= 0 && o.Cores <= maxVCPUs && o.Need.Memory >= 0 && o.Need.Memory <= maxMemoryMiB && o.Cores+float64(o.Need.Memory) > 0):
 		why = "give it cores or memory, and no negative amount"
+	case !o.Shares.IsValid():
+		why = "the shares of its guests are malformed"
 	case !o.Until.After(now) || !o.Until.After(o.From):
 		why = "its end must be in the future, and after its beginning"
 	case o.Until.Sub(now) > maxHoldTime:
@@ -145,7 +151,9 @@ func (s *Reservations) grantHold(ctx context.Context, o packing.Reservation) err
 // whyBookIsClosed says which limit stands against one more hold; empty: none.
 func (s *Reservations) whyBookIsClosed(o *packing.Reservation) string {
 	others, ofPeers, ofAsker := s.book.listOthers(o.Name), 0, 0
+	shares := len(o.Shares)
 	for i := range others {
+		shares += len(others[i].Shares)
 		if others[i].By != s.opts.ID || others[i].Kind == packing.ForNewVM {
 			ofPeers++
 		}
@@ -160,6 +168,8 @@ func (s *Reservations) whyBookIsClosed(o *packing.Reservation) string {
 		return "another reservation has that name"
 	case len(others) >= packing.MaxHolds, (isPeer || o.Kind == packing.ForNewVM) && ofPeers >= maxOfPeers, isPeer && ofAsker >= maxOfOnePeer:
 		return fmt.Sprintf("the host has too many reservations: %d", len(others))
+	case shares > packing.MaxShares:
+		return fmt.Sprintf("the host reserves capacity for at most %d guests of failed hosts", packing.MaxShares)
 	case isPeer && !s.grants.admitRequest(o.By, time.Now()):
 		return fmt.Sprintf("one host may ask for %d reservations an hour", grantsPerHour)
 	}
@@ -224,6 +234,14 @@ func (s *Reservations) askRelease(ctx context.Context, to planner.HostID, name s
 func (s *Reservations) dropEnded() {
 	h, now := s.opts.View.Host(), time.Now()
 	for _, o := range s.book.List() {
+		if len(o.Shares) > 0 && !o.IsOver(&h, now) {
+			if err := s.dropStartedShares(o, &h); err != nil {
+				s.opts.Logger.Warn("cannot release the capacity of guests that have started", "name", o.Name, "err", err)
+			}
+		}
+		if o.Kind == packing.ForNewVM && o.Until.Sub(now) > maxSlotTime+history.ClockTolerance { // the clock was ahead
+			o.Until = now
+		}
 		if !o.IsOver(&h, now) {
 			continue
 		}

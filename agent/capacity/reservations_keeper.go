@@ -1,9 +1,11 @@
 package capacity
 
 import (
+	"cmp"
 	"time"
 
 	"headroom/agent/cluster"
+	"headroom/agent/history"
 	"headroom/agent/work"
 	"headroom/planner"
 	"headroom/planner/packing"
@@ -36,7 +38,7 @@ type Reservations struct {
 
 // openReservations reads the reservations from the journal.
 func openReservations(o Options, surveyor *Surveyor) (*Reservations, error) {
-	book, err := openBook(o.Journal)
+	book, err := openBook(o.Journal, cmp.Or(o.Clock, history.NewSystemClock()))
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/driver"
+	"headroom/agent/history"
 	"headroom/agent/peers"
 	"headroom/agent/records"
 	"headroom/agent/work"
@@ -18,6 +19,8 @@ type Options struct {
 	Audit records.Audit
 	// Own makes the capacity report of this host.
 	Own Reporter
+	// Clock is that by which reservations expire; nil: one that knows of no earlier jump.
+	Clock *history.Clock
 
 	// PoolSpace is that of the driver.
 	PoolSpace func(context.Context, planner.Need) ([]driver.PoolSpace, error)

@@ -1,6 +1,7 @@
 package failure
 
 import (
+	"encoding/json"
 	"reflect"
 	"testing"
 	"testing/synctest"
@@ -162,4 +163,24 @@ func TestReleasedPastFailure(t *testing.T) {
 			t.Error(diff, err)
 		}
 	})
+}
+
+func TestStoredGuestsOfAHostThatHasFailed(t *testing.T) {
+	const stored = `{"boot_id":"1","running":[{"vm":"id-web","name":"web","reference":"105"}],
+"stopped":[{"vm":"id-db","name":"db","since":"1999-12-31T00:00:00Z","shut_off":true}]}`
+
+	journal := &historytest.Journal{}
+	if err := journal.Put("failure/own/guests", []byte(`"`+mustPack(t, json.RawMessage(stored))+`"`)); err != nil {
+		t.Fatal(err)
+	}
+
+	w := openWithJournal(t, journal)
+	want := []stoppedGuest{
+		{guestName: guestName{VM: "id-db", Name: "db"}, Since: releasedAt, IsShutOff: true},
+		{guestName: guestName{VM: "id-web", Name: "web", Reference: "105"}, Since: w.leftOff.startedAt.UTC()},
+	}
+
+	if !reflect.DeepEqual(w.leftOff.Stopped, want) || !reflect.DeepEqual(w.ListLeftOff(), []string{"db"}) {
+		t.Errorf("read %+v, want %+v", w.leftOff.Stopped, want)
+	}
 }

@@ -144,7 +144,7 @@ func (w *Watcher) listRemaining(
 ) (remaining []packing.VM) {
 	for _, vm := range c.report.VMs {
 		i := slices.IndexFunc(c.Guests, func(g lostGuest) bool { return g.VM == string(vm.Need.VM) })
-		if i < 0 || c.Guests[i].IsOff || isCounted[vm.Need.VM] {
+		if i < 0 || c.Guests[i].IsOff || vm.Arrives || isCounted[vm.Need.VM] {
 			continue
 		}
 

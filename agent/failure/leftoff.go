@@ -2,11 +2,15 @@ package failure
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/cluster"
+	"headroom/agent/journal"
 	"headroom/agent/platform"
 	"headroom/internal/names"
 )
@@ -18,66 +22,212 @@ const (
 	clockMargin = time.Minute
 	// leftOffLifetime is when a guest that nobody has started counts as off on purpose.
 	leftOffLifetime = 24 * time.Hour
+	// ownGuestsKey is the only key of leftOff.stored.
+	ownGuestsKey = "guests"
 )
+
+// guestName identifies a guest of this host. VM or Reference may be empty.
+type guestName struct {
+	VM        string `json:"vm,omitempty"`
+	Name      string `json:"name"`
+	Reference string `json:"reference,omitempty"`
+}
+
+func (g guestName) isShutOffAs(other platform.OtherGuest) bool {
+	switch {
+	case other.Kind != platform.GuestShutOff:
+		return false
+	case g.Reference != "" && other.Reference != "":
+		return names.MatchesReference(g.Reference, other.Reference)
+	default:
+		return g.Name == other.Name
+	}
+}
+
+// stoppedGuest ran until this host failed, and has not been seen to run since.
+type stoppedGuest struct {
+	guestName
+
+	// Since is when the host was back.
+	Since time.Time `json:"since"`
+	// IsShutOff is true if the platform has last listed it as shut off on this host.
+	IsShutOff bool `json:"shut_off,omitempty"`
+}
+
+// ownGuests is what this host needs to know after its own failure. The journal stores it.
+type ownGuests struct {
+	BootID string `json:"boot_id,omitempty"`
+	// Running is emptied when the agent stops in order, as it does before a reboot.
+	Running []guestName    `json:"running,omitempty"`
+	Stopped []stoppedGuest `json:"stopped,omitempty"`
+}
 
 // leftOff follows the guests that this host's own failure has stopped. Only names is for other goroutines than Run.
 type leftOff struct {
+	ownGuests
+
+	stored    *journal.Map[string, packed]
 	startedAt time.Time
-	hasAsked  bool
-	// guests have not been seen to run since.
-	guests []api.GuestFate
-	names  atomic.Pointer[[]string]
+	// hasAsked is true once the peers were asked for this host's failure, and askedAt is when for their guests.
+	hasAsked bool
+	askedAt  time.Time
+	names    atomic.Pointer[[]string]
 }
 
-// ListLeftOff names the guests that ran until this host failed, and are still shut off on it.
-func (w *Watcher) ListLeftOff() []string {
-	if list := w.leftOff.names.Load(); list != nil {
-		return *list
+// open concludes that the host has failed if its agent was cut short, unless the host has not booted since.
+func (l *leftOff) open(j journal.Journal, bootID string) (err error) {
+	l.stored, err = journal.OpenMap[string, packed](j, "failure/own/")
+	if err != nil {
+		return err
 	}
+
+	if text, isStored := l.stored.Load()[ownGuestsKey]; isStored {
+		known, err := text.unpack[ownGuests]()
+		if err != nil {
+			return fmt.Errorf("read the guests that ran on this host: %w", err)
+		}
+
+		l.ownGuests = *known
+	}
+
+	l.startedAt = time.Now()
+
+	if isSameBoot := bootID != "" && bootID == l.BootID; !isSameBoot {
+		for _, g := range l.Running {
+			l.addStopped(g)
+		}
+
+		l.BootID, l.Running = bootID, nil
+	}
+
+	l.publishNames()
 
 	return nil
 }
 
-// checkOwnReturn asks the peers once, and only if a guest is shut off.
-func (w *Watcher) checkOwnReturn(ctx context.Context) {
-	l := &w.leftOff
-	others, uptime := w.opts.HostInfo().OtherGuests, time.Since(l.startedAt)
-	isShutOff := func(g platform.OtherGuest) bool { return g.Kind == platform.GuestShutOff }
-
-	if !l.hasAsked && uptime < returnWindow && slices.ContainsFunc(others, isShutOff) && len(w.chooseKeepers()) > 0 {
-		l.hasAsked = true
-
-		for _, f := range w.ListIncidents(ctx, "", api.Period{From: l.startedAt.Add(-clockMargin)}) {
-			if f.Host == w.opts.Name {
-				l.guests = f.Guests
-				break
-			}
-		}
-	}
-
-	running := w.listOwnGuests()
-	l.guests = slices.DeleteFunc(l.guests, func(g api.GuestFate) bool {
-		runsHere := g.VM != "" && slices.Contains(running, g.VM) ||
-			g.Reference != "" && slices.Contains(running, g.Reference)
-
-		return runsHere || g.State == api.GuestRecovered || uptime > leftOffLifetime
+func (l *leftOff) addStopped(g guestName) {
+	isKnown := slices.ContainsFunc(l.Stopped, func(known stoppedGuest) bool {
+		return known.Name == g.Name && known.Reference == g.Reference
 	})
 
+	if !isKnown && len(l.Stopped) < maxGuests {
+		l.Stopped = append(l.Stopped, stoppedGuest{guestName: g, Since: l.startedAt.UTC()})
+	}
+}
+
+func (l *leftOff) publishNames() {
 	var list []string
 
-	for _, g := range l.guests {
-		isSame := func(other platform.OtherGuest) bool {
-			if g.Reference != "" && other.Reference != "" {
-				return isShutOff(other) && names.MatchesReference(g.Reference, other.Reference)
-			}
-
-			return isShutOff(other) && other.Name == g.Name
-		}
-
-		if slices.ContainsFunc(others, isSame) {
+	for _, g := range l.Stopped {
+		if g.IsShutOff {
 			list = append(list, g.Name)
 		}
 	}
 
+	slices.SortFunc(list, names.Compare)
 	l.names.Store(&list)
+}
+
+// save writes to the journal only after a change.
+func (l *leftOff) save() error {
+	text, err := pack(l.ownGuests)
+	if err != nil {
+		return err
+	}
+
+	l.stored.Edit(func(all map[string]packed) { all[ownGuestsKey] = text })
+
+	return l.stored.Flush()
+}
+
+// ListLeftOff names the guests that ran until this host failed, and are still shut off on it.
+func (w *Watcher) ListLeftOff() []string { return *w.leftOff.names.Load() }
+
+// checkOwnGuests notes which guests run, and which are still off after a failure of this host.
+func (w *Watcher) checkOwnGuests(ctx context.Context) {
+	if len(w.opts.View.Host().Missing) > 0 { // the platform's lists may be empty or old
+		return
+	}
+
+	l := &w.leftOff
+	l.Running = w.nameRunningGuests()
+
+	others := w.opts.HostInfo().OtherGuests
+	if slices.ContainsFunc(others, func(g platform.OtherGuest) bool { return g.Kind == platform.GuestShutOff }) {
+		w.askForOwnFailure(ctx)
+	}
+
+	if len(l.Stopped) == 0 {
+		return
+	}
+
+	running := slices.Concat(w.listOwnGuests(), w.askForRunningGuests(ctx))
+	isRunning := func(key string) bool { return key != "" && slices.Contains(running, key) }
+
+	l.Stopped = slices.DeleteFunc(l.Stopped, func(g stoppedGuest) bool {
+		return isRunning(g.VM) || isRunning(g.Reference) || time.Since(g.Since).Abs() > leftOffLifetime
+	})
+
+	for i := range l.Stopped {
+		g := &l.Stopped[i]
+		g.IsShutOff = slices.ContainsFunc(others, g.isShutOffAs)
+	}
+
+	l.publishNames()
+}
+
+func (w *Watcher) nameRunningGuests() (guests []guestName) {
+	for _, dom := range names.First(w.opts.ListRunning(), maxGuests) {
+		if !dom.Incoming {
+			guests = append(guests, guestName{VM: dom.ID, Name: dom.Name, Reference: dom.Reference})
+		}
+	}
+
+	slices.SortFunc(guests, func(a, b guestName) int { return strings.Compare(a.VM, b.VM) })
+
+	return guests
+}
+
+// askForOwnFailure asks the peers once. They know of a failure while this agent was stopped, and of recovered guests.
+func (w *Watcher) askForOwnFailure(ctx context.Context) {
+	l := &w.leftOff
+	if l.hasAsked || time.Since(l.startedAt) >= returnWindow || len(w.chooseKeepers()) == 0 {
+		return
+	}
+
+	l.hasAsked = true
+	failures := w.ListIncidents(ctx, "", api.Period{From: l.startedAt.Add(-clockMargin)})
+
+	own := slices.IndexFunc(failures, func(f api.HostFailure) bool { return f.Host == w.opts.Name })
+	if own < 0 {
+		return
+	}
+
+	for _, g := range failures[own].Guests {
+		if g.State != api.GuestRecovered {
+			l.addStopped(guestName{VM: g.VM, Name: g.Name, Reference: g.Reference})
+			continue
+		}
+
+		l.Stopped = slices.DeleteFunc(l.Stopped, func(stopped stoppedGuest) bool { return stopped.VM == g.VM })
+	}
+}
+
+// askForRunningGuests returns the IDs of the peers' guests, once in some rounds. A VM that an operator has started
+// elsewhere is still defined here on libvirt.
+func (w *Watcher) askForRunningGuests(ctx context.Context) (ids []string) {
+	l := &w.leftOff
+	if time.Since(l.askedAt) < retryRounds*w.opts.Round || w.opts.Driver.Traits().IsManaged {
+		return nil
+	}
+
+	l.askedAt = time.Now()
+	peers := w.opts.Hosts.ListLivePeers()
+	replies := cluster.CallAll[witnessAnswer](ctx, w.opts.Mesh, peers, askTimeout, methodWitness, witnessRequest{})
+
+	for _, answer := range replies.ListAnswers() {
+		ids = append(ids, names.First(answer.Running, 2*maxGuests)...)
+	}
+
+	return ids
 }

@@ -109,7 +109,7 @@ func (o *outage) isOverBy(e *evidence) bool {
 func (o *outage) update(e *evidence, now time.Time) {
 	if o.RosterAt.IsZero() && e.report != nil {
 		o.RosterAt = e.rosterAt
-		o.addRoster(e.report)
+		o.addRoster(e)
 	}
 
 	if e.listsGuests() {
@@ -146,9 +146,16 @@ func (o *outage) findGuest(reference, name string) (g *lostGuest, isNew bool) {
 	return g, isNew
 }
 
-func (o *outage) addRoster(report *packing.HostReport) {
-	for i := range report.VMs {
+// addRoster leaves out a guest that was migrating to the host, and still runs on its source.
+func (o *outage) addRoster(e *evidence) {
+	report := e.report
+
+	for i := range names.First(report.VMs, maxGuests) {
 		vm := &report.VMs[i]
+		if vm.Arrives && e.running[string(vm.Need.VM)] != "" {
+			continue
+		}
+
 		g, _ := o.findGuest(vm.Reference, vm.Need.Name)
 		g.VM = cluster.CleanText(string(vm.Need.VM), cluster.MaxName)
 		g.Name = cluster.CleanText(vm.Need.Name, cluster.MaxName)

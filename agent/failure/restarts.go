@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/capacity"
 	"headroom/agent/cluster"
 	"headroom/agent/platform"
 	"headroom/internal/names"
@@ -129,7 +129,7 @@ func (w *Watcher) addCommands(
 	}
 
 	consented, notes := checkConsents(plan.Failure.Guests, s)
-	held, refusals := w.holdDestinations(ctx, consented, fates)
+	held, refusals := w.holdDestinations(ctx, c, consented, fates)
 	plan.Notes = append(notes, refusals...)
 
 	if len(held) == 0 {
@@ -189,21 +189,25 @@ func checkConsents(guests []api.GuestFate, s api.PowerOffStatement) (consented [
 // A guest without a slot gets no command.
 func (w *Watcher) holdDestinations(
 	ctx context.Context,
+	c *openCase,
 	guests []api.GuestFate,
 	fates []packing.Fate,
 ) (held []platform.Restart, notes []string) {
 	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
 	defer cancel()
 
+	request := capacity.RestartRequest{HostID: c.HostID, HostName: c.Failure.Host, All: fates, Lasts: slotLifetime}
+	for _, g := range guests {
+		request.Fates = append(request.Fates, fates[findFate(fates, g)])
+	}
+
+	refusals := w.opts.Reservations.HoldRestarts(ctx, request)
 	refused := map[string][]string{}
 
-	for _, g := range guests {
-		fate := fates[findFate(fates, g)]
-		hasNamesake := slices.ContainsFunc(fates, func(other packing.Fate) bool {
-			return other.VM != fate.VM && strings.EqualFold(other.VM.Need.Name, fate.VM.Need.Name)
-		})
+	for i, g := range guests {
+		fate := request.Fates[i]
 
-		if err := w.opts.Reservations.HoldRestart(ctx, fate, slotLifetime, hasNamesake); err != nil {
+		if err := refusals[fate.VM.Need.VM]; err != nil {
 			why := g.Host + " has not reserved the capacity: " + cluster.CleanText(err.Error(), cluster.MaxText)
 			refused[why] = append(refused[why], g.Name)
 

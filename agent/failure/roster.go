@@ -113,6 +113,14 @@ func (w *Watcher) readFingerprint() uint64 {
 		}
 	}
 
+	for _, lease := range host.Leases {
+		fmt.Fprintln(hash, "arrives", lease.Need.VM)
+	}
+
+	for _, incoming := range host.Incoming {
+		fmt.Fprintln(hash, "arrives", incoming.Need.VM)
+	}
+
 	for _, guest := range w.opts.View.OtherGuests() {
 		fmt.Fprintln(hash, guest.Name, guest.Kind)
 	}

@@ -34,6 +34,8 @@ type Options struct {
 	Own         capacity.Reporter
 	ListRunning func() []platform.Domain
 	HostInfo    func() *platform.HostInfo
+	// BootID is that of this host; empty: not known.
+	BootID string
 }
 
 // Watcher follows the unreachable hosts. It is safe for concurrent use.
@@ -82,6 +84,10 @@ func Open(o Options) (*Watcher, error) {
 	}
 	w.proofs.Store(&map[planner.HostID]proof{})
 
+	if err := w.leftOff.open(o.Journal, o.BootID); err != nil {
+		return nil, err
+	}
+
 	for id, text := range stored.Load() {
 		known, err := text.unpack[outage]()
 		if err != nil {
@@ -107,15 +113,24 @@ func (w *Watcher) Run(ctx context.Context) {
 		return
 	}
 
-	w.leftOff.startedAt = time.Now()
-
 	work.Repeat(ctx, w.opts.Round, w.opts.Round, func(ctx context.Context) {
 		w.Check(ctx)
 		w.publishRoster(ctx)
-		w.checkOwnReturn(ctx)
+		w.checkOwnGuests(ctx)
 		w.saveState()
+		w.saveOwnGuests()
 	})
+
+	w.leftOff.Running = nil
+
 	w.saveState()
+	w.saveOwnGuests()
+}
+
+func (w *Watcher) saveOwnGuests() {
+	if err := w.leftOff.save(); err != nil {
+		w.opts.Logger.Debug("the list of this host's guests is not saved", "err", err) // health lists the cause
+	}
 }
 
 func (w *Watcher) saveState() {

@@ -124,36 +124,3 @@ func (c *Cluster) receivePlaced(lost *host, held []Fate, sent map[planner.VMID]s
 
 	return released.withHosts(released.receiveBooting(lost, to)), newHost(&remaining, c.speed, c.now)
 }
-
-// NewRestartSlot returns the slot of a guest of a failed host, without its times. It holds the memory and the rules.
-// It holds no cores, because a host that is busy at the moment would refuse those.
-func (vm *VM) NewRestartSlot() Reservation {
-	need := WithoutForecasts(&vm.Need)
-	need.Occupied = 0
-
-	return Reservation{Name: need.Name, Kind: ForNewVM, Need: need}
-}
-
-// FindRestartSlot returns nil if the host holds none for a guest.
-func (s *HostReport) FindRestartSlot(vm *VM) *Reservation {
-	for i := range s.Holds {
-		if o := &s.Holds[i]; o.Kind == ForNewVM && isSameVM(&vm.Need, &o.Need) {
-			return o
-		}
-	}
-
-	return nil
-}
-
-func (s *HostReport) withoutRestartSlot(vm *VM) *HostReport {
-	slot := s.FindRestartSlot(vm)
-	if slot == nil {
-		return s
-	}
-
-	report := *s
-	report.Holds = slices.DeleteFunc(slices.Clone(s.Holds), func(o Reservation) bool { return o.Name == slot.Name })
-	report.releaseMemory(&slot.Need)
-
-	return &report
-}

@@ -41,6 +41,8 @@ type Reservation struct {
 	Until  time.Time      `json:"until"`
 	By     planner.HostID `json:"by"` // the host on which it was ordered
 	Reason string         `json:"reason,omitempty"`
+	// Shares is only set in a slot that guests of a failed host share. Need has their sum.
+	Shares SlotShares `json:"shares,omitempty"`
 }
 
 // holdPrefix begins the ID that a hold has among the needs of its host.

@@ -2,6 +2,7 @@ package packing
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,6 +28,8 @@ type Roster struct {
 	ShutOff    []string    `json:"shut_off,omitempty"`
 
 	Guests []RosterGuest `json:"guests"`
+	// Arriving has the names of the guests that are migrating to the host, which may fail as soon as one has arrived.
+	Arriving map[planner.VMID]string `json:"arriving,omitempty"`
 }
 
 // RosterGuest is a running guest. Its mean CPU demand stands for its profile, which is too large to keep.
@@ -47,9 +50,14 @@ func NewRoster(report *HostReport, now time.Time) *Roster {
 		HA:         report.HA,
 		Containers: report.Containers,
 		ShutOff:    report.ShutOff,
+		Arriving:   map[planner.VMID]string{},
 	}
 
 	for _, vm := range report.VMs {
+		if vm.Arrives && vm.Need.Method != planner.MethodOffline {
+			roster.Arriving[vm.Need.VM] = vm.Need.Name
+		}
+
 		if vm.Arrives || vm.Need.Profile == nil {
 			continue
 		}
@@ -104,6 +112,11 @@ func (r *Roster) ToReport() (*HostReport, error) {
 
 		guest.VM.Need.Profile, guest.VM.Arrives = newProfile(guest.Cores), false
 		report.VMs = append(report.VMs, guest.VM)
+	}
+
+	for _, id := range names.First(slices.Sorted(maps.Keys(r.Arriving)), maxVMs-len(report.VMs)) {
+		need := planner.Need{VM: id, Name: r.Arriving[id], Profile: newProfile(0)}
+		report.VMs = append(report.VMs, VM{Need: need, Arrives: true})
 	}
 
 	return report, report.checkAndTrim(true)
