@@ -11,6 +11,7 @@ import (
 	"headroom/agent/analysis"
 	"headroom/agent/config"
 	"headroom/agent/events"
+	"headroom/agent/peers"
 	"headroom/agent/work"
 )
 
@@ -79,12 +80,14 @@ func (a *Agent) startParts(start starter) {
 		ListLivePeers: a.hosts.ListLivePeers,
 		CoreSpeed:     func() float64 { return a.state.Published().Host.CoreSpeed },
 		Relearn:       a.analysis.Relearn,
+		Habits:        a.analysis.Habits,
 	})
 
 	start("history", func(ctx context.Context) error {
 		o.Store.Run(ctx)
 		return nil
 	})
+	start("clock", peers.ClockConfirmer{Mesh: o.Mesh, ListLivePeers: a.hosts.ListLivePeers, Clock: o.Store.Clock()}.Run)
 	if a.mirror != nil {
 		start("influxdb", a.mirror.Run)
 	}

@@ -185,6 +185,9 @@ func (a *Agent) openAnalysis() (err error) {
 		View:        a.state.Published,
 		HostName:    func(id planner.HostID) string { return a.cluster.HostName(id) },
 		ListHosts:   a.hosts.List,
+		ListOffline: func(ctx context.Context, id string) ([]platform.Domain, error) {
+			return a.driver.ListOffline(ctx, id)
+		},
 		ListFailures: func(ctx context.Context, guest string, p api.Period) []api.HostFailure {
 			return a.failures.ListIncidents(ctx, guest, p)
 		},

@@ -63,6 +63,7 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 		Zone:           a.opts.Config.Mesh.Zone,
 		Audit:          a.records.Audit,
 		Own:            report,
+		Clock:          a.opts.Store.Clock(),
 		PoolSpace:      a.driver.PoolSpace,
 		Definitions:    a.driver.Features().Definitions,
 		ListStorage:    a.describeStorage,
@@ -91,9 +92,17 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 			return domains
 		},
 		HostInfo: a.state.Info,
+		BootID:   a.opts.readBootID(),
 	})
 	if err != nil {
 		return err
+	}
+
+	describeOffline := func(dom *platform.Domain) planner.VM {
+		guest := describer.DescribeOffline(dom)
+		guest.Place = a.analysis.Habits.FindPlace(dom.ID, dom.Name)
+
+		return guest
 	}
 
 	a.maintenance, err = maintenance.Open(maintenance.Options{
@@ -103,7 +112,7 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 		Shutdown:          a.newShutdownOptions(),
 		Report:            report,
 		CurrentHost:       a.state.CurrentHost,
-		DescribeOffline:   describer.DescribeOffline,
+		DescribeOffline:   describeOffline,
 		StartOffline:      a.migrator.StartForOperator,
 		StartReturn:       a.migrator.StartProbed,
 		RequestRound:      a.inbox.RequestRound,

@@ -371,10 +371,13 @@ func (h *Host) completeOfflineOffer(o Offer, need *Need) Offer {
 	o.MemoryFree = h.freeMemoryFor(need)
 	isOffline := need.Method == MethodOffline && need.Memory == 0
 	isRestart := need.Method == MethodRestart && need.Memory >= 0
-	if !isOffline && !isRestart || whyAnyInvalid(need.demands(), need.Far) != "" {
+	hasValidPlace := need.Place == nil || isOffline && need.Place.IsValid() && VMID(need.Place.ID) == need.VM
+	if !isOffline && !isRestart || !hasValidPlace || whyAnyInvalid(need.demands(), need.Far) != "" {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed for method %.20q", need.Method))
 	} else if isRestart {
 		o.Refusals = append(o.Refusals, h.memoryRefusals(need, o.At)...)
+	} else {
+		o.Refusals = append(o.Refusals, h.refusePlace(need, o.MemoryFree, o.At)...)
 	}
 	return o
 }

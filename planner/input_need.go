@@ -36,7 +36,9 @@ type Need struct {
 	OlderLoad  *longterm.Load  `json:"older_load,omitempty"`
 	// StaysFor is how long its drain is expected to last; 0: it is of no drain, or of one without an end.
 	StaysFor time.Duration `json:"stays_for_ns,omitempty"`
-	// UsualMemory is the size of a guest that is off, which it takes only in UsualHours. Only the packing for N+1 sets it.
+	// Place is as in VM. The destination must fit it, and keeps it.
+	Place *longterm.OffGuest `json:"place,omitempty"`
+	// UsualMemory is the size of a guest that is off, which it takes only in UsualHours. Only a packing sets it.
 	UsualMemory MiB `json:"-"`
 	// Far is the demand of the next day; nil: it is not known.
 	Far *FarDemand `json:"far,omitempty"`

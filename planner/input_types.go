@@ -154,6 +154,8 @@ type VM struct {
 	// UsualHours are those in which it is expected to run; nil: all. OlderLoad is its CPU demand of the last months; nil: not known.
 	UsualHours *longterm.Hours `json:"usual_hours,omitempty"`
 	OlderLoad  *longterm.Load  `json:"older_load,omitempty"`
+	// Place is only set for a guest that is shut off, and usually runs at other times.
+	Place *longterm.OffGuest `json:"-"`
 	// Observed is what was measured: the demand that is likely to last, and that of the last week.
 	Observed Observations `json:"-"`
 	// NowCPU is the present demand in cores, NowUnserved the part of it that waits for

@@ -9,6 +9,7 @@ import (
 	"headroom/internal/blocker"
 	"headroom/internal/units"
 	"headroom/planner/risk"
+	"headroom/predict/longterm"
 )
 
 // Offer is the answer to a probe. It does not bind. Leases and incoming VMs count as if
@@ -118,6 +119,7 @@ func nearNeedOf(vm *VM, src *Host) Need {
 		CPULimit:     vm.CPULimit,
 		CPUWeight:    vm.CPUWeight,
 		UsualHours:   vm.UsualHours,
+		Place:        vm.Place,
 		Drain:        src.Draining,
 		Forced:       src.Draining && src.Drain.Forced,
 		Home:         vm.homeAfterMigration(src),
@@ -270,6 +272,9 @@ func (h Host) withoutNeed(need Need) Host {
 	h.Leases = slices.DeleteFunc(slices.Clone(h.Leases), func(l Lease) bool { return same(&l.Need) })
 	h.Incoming = slices.DeleteFunc(slices.Clone(h.Incoming), func(in Incoming) bool { return same(&in.Need) })
 	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return same(&n) })
+	if need.Place != nil { // the host may have a second definition of the guest
+		h.OffGuests = slices.DeleteFunc(slices.Clone(h.OffGuests), func(g longterm.OffGuest) bool { return VMID(g.ID) == need.VM })
+	}
 	return h.withoutVM(need.VM)
 }
 

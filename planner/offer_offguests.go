@@ -47,9 +47,28 @@ func (h *Host) findKeptPlaces(need *Need, now time.Time) KeptPlaces {
 
 	return KeptPlaces{
 		KeptMemory: MiB(kept.MemoryMiB),
-		KeptFor:    kept.Describe(h.OffGuests),
+		KeptFor:    kept.Describe(h.listPlaces()),
 		MayTake:    need.endsShortage() || need.Overcommit == OvercommitAnywhere && need.Operator,
 	}
+}
+
+// refusePlace refuses a guest that is off, and would not fit in the usual hours of its stay.
+func (h *Host) refusePlace(need *Need, free MiB, now time.Time) []Refusal {
+	if need.Place == nil || need.Place.MemoryMiB == 0 || need.Overcommit == OvercommitAnywhere || h.isOwnLayoutWith(need) {
+		return nil
+	}
+
+	growth := h.sumAllGrowth()
+	growth.AddExpected(&need.Place.Hours, need.Place.MemoryMiB)
+
+	kept := growth.FindKeptIn(&need.Place.Hours, now, need.findStay())
+	if MiB(kept.MemoryMiB) <= max(0, free) {
+		return nil
+	}
+
+	lack := kept.DescribeLack(need.Place.MemoryMiB, float64(free))
+
+	return []Refusal{refuse(RefuseMemory, "%s; --overcommit migrates it all the same", lack)}
 }
 
 // FreeMemoryBesideOffGuests is FreeMemoryFor without the places that the guest must leave free.
@@ -85,12 +104,30 @@ func (n *Need) findStay() time.Duration {
 
 // sumGrowth returns nil if no guest that is off has a place.
 func (h *Host) sumGrowth() *longterm.Growth {
-	if len(h.OffGuests) == 0 {
+	if len(h.listPlaces()) == 0 {
 		return nil
 	}
 
+	return h.sumAllGrowth()
+}
+
+// listPlaces includes those of the guests that are off and have a lease.
+func (h *Host) listPlaces() longterm.OffGuests {
+	places := slices.Clip(h.OffGuests)
+
+	for _, n := range h.pendingNeeds() {
+		isListed := func(g longterm.OffGuest) bool { return VMID(g.ID) == n.VM }
+		if n.Place != nil && !slices.ContainsFunc(places, isListed) {
+			places = append(places, *n.Place)
+		}
+	}
+
+	return places
+}
+
+func (h *Host) sumAllGrowth() *longterm.Growth {
 	growth := &longterm.Growth{}
-	growth.AddOff(h.OffGuests)
+	growth.AddOff(h.listPlaces())
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; !h.IsArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
 			growth.AddRunning(vm.UsualHours, float64(ordinaryMemory(vm.Memory, vm.HugePageKiB)))
@@ -116,5 +153,5 @@ func (h *Host) DescribeKeptMemory(now time.Time) string {
 	if kept.MemoryMiB == 0 {
 		return ""
 	}
-	return kept.Describe(h.OffGuests)
+	return kept.Describe(h.listPlaces())
 }

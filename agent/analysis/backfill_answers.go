@@ -37,10 +37,13 @@ func (s *Backfill) answerFind(ctx context.Context, _ planner.HostID, spans []spa
 	return found, nil
 }
 
-func (s *Backfill) answerFetch(_ context.Context, _ planner.HostID, vm string) ([]vms.Past, error) {
+func (s *Backfill) answerFetch(ctx context.Context, _ planner.HostID, vm string) ([]vms.Past, error) {
 	series, err := vms.ReadPast(s.opts.History, vm, time.Now())
 	for i := range series {
 		series[i].CoreSpeed = s.opts.CoreSpeed()
+	}
+	if err == nil && len(series) > 0 && s.opts.Habits != nil {
+		series[0].Unmeasured, err = s.opts.Habits.ListUnmeasured(ctx, vm)
 	}
 	return series, err
 }

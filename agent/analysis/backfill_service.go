@@ -42,6 +42,8 @@ type BackfillOptions struct {
 	CoreSpeed func() float64
 	// Relearn is called when the history of a VM has changed.
 	Relearn func(vm string)
+	// Habits knows in which gaps of a history nothing was measured; nil: that is not passed on.
+	Habits *Habits
 }
 
 // Backfill asks other hosts for the history of VMs, and answers them.
@@ -151,6 +153,9 @@ func (s *Backfill) fetchHistory(ctx context.Context, host planner.HostID, g *gap
 	}
 	added, err := g.storeAnswer(s.opts.History, series, s.opts.CoreSpeed())
 	if added > 0 {
+		if s.opts.Habits != nil {
+			s.opts.Habits.ReceiveUnmeasured(g.VM, series[0].Unmeasured)
+		}
 		s.opts.Relearn(g.VM)
 		s.opts.Logger.Info("VM history fetched", "vm", g.VM, "from", host, "points", added)
 	}

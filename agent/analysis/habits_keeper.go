@@ -5,13 +5,17 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/platform"
+	"headroom/agent/records"
 	"headroom/agent/state"
 	"headroom/agent/work"
+	"headroom/internal/names"
 	"headroom/planner"
 	"headroom/predict/longterm"
 )
@@ -29,13 +33,19 @@ const (
 
 // habitsOptions is what a Keeper is made from.
 type habitsOptions struct {
-	Store     Store
+	Store interface {
+		Store
+		records.Store
+	}
 	Summaries *summaryKeeper
 	Logger    *slog.Logger
 	Location  *time.Location
 	View      func() *state.Snapshot
 	// ListEntries returns the catalog, the most recently seen first.
 	ListEntries func() []catalogEntry
+	Mesh        cluster.Transport // nil: the host stands alone
+	ListHosts   func() []cluster.Host
+	ListOffline func(ctx context.Context, id string) ([]platform.Domain, error)
 }
 
 // Habits is safe for concurrent use. AddToHost and FindLoad do not use the store.
@@ -44,10 +54,13 @@ type Habits struct {
 	// listed has the keys of the guests at the last complete round, and whether each ran. Only Run uses it.
 	listed   map[key]bool
 	listedAt time.Time
+	// sought has since when the peers are asked for the place of each new guest. Only Run uses it.
+	sought map[key]time.Time
 
-	mu      sync.Mutex
-	guests  map[key]*guest
-	changed map[string]bool // IDs of guests that must be learned again
+	mu       sync.Mutex
+	guests   map[key]*guest
+	changed  map[string]bool    // IDs of guests that must be learned again
+	arrivals map[string]arrival // by ID
 
 	noting sync.Mutex // held while a note is changed
 }
@@ -55,7 +68,10 @@ type Habits struct {
 // key names a guest both while it runs and while it is off: by its number under a manager, or else by its name.
 type key string
 
-func newKey(reference, name string) key { return key(cmp.Or(reference, name)) }
+// newKey drops the kind of a reference, which only a running container has.
+func newKey(reference, name string) key {
+	return key(cmp.Or(names.FindVMID(reference), reference, name))
+}
 
 // guest is what was learned. It never changes.
 type guest struct {
@@ -74,11 +90,21 @@ type guest struct {
 
 // newHabits returns a Keeper. It knows nothing before Run.
 func newHabits(o habitsOptions) *Habits {
-	return &Habits{opts: o, guests: map[key]*guest{}, changed: map[string]bool{}}
+	return &Habits{
+		opts:     o,
+		sought:   map[key]time.Time{},
+		guests:   map[key]*guest{},
+		changed:  map[string]bool{},
+		arrivals: map[string]arrival{},
+	}
 }
 
 // Run learns until ctx ends.
 func (k *Habits) Run(ctx context.Context) error {
+	if k.opts.Mesh != nil {
+		cluster.Handle(k.opts.Mesh, methodPlaces, k.answerPlaces)
+	}
+
 	work.Repeat(ctx, firstRound, habitsInterval, k.learnGuests)
 	return nil
 }
@@ -121,17 +147,22 @@ func (k *Habits) learnGuests(ctx context.Context) {
 		return
 	}
 
-	listed, changed := listGuests(v), k.takeChanged()
+	listed := listGuests(v)
+	k.noteNewcomers(v.OtherGuests)
+	k.seekPlaces(ctx, listed)
+	k.confirmArrivals(ctx)
+
+	changed := k.takeChanged()
 	if len(changed) == 0 && maps.Equal(listed, k.listed) && time.Since(k.listedAt) < time.Hour {
 		return
 	}
 	k.listed, k.listedAt = listed, time.Now()
 
 	isSeen := map[key]bool{}
-	for _, e := range k.opts.ListEntries() {
+	for _, e := range k.listKnownGuests() {
 		name := newKey(e.Reference, e.Name)
 		_, isHere := listed[name]
-		if !isHere || isSeen[name] || !e.IsRunning && time.Since(e.LastSeen) > longterm.LapsesAfter {
+		if !isHere || isSeen[name] || e.hasLapsed() {
 			continue
 		}
 
@@ -170,6 +201,15 @@ func (k *Habits) setGuest(name key, g *guest) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.guests[name] = g
+
+	if a := k.arrivals[g.entry.ID]; a.Key != "" {
+		a.awaitedUntil = time.Time{}
+		k.arrivals[g.entry.ID] = a
+	}
+}
+
+func (e *catalogEntry) hasLapsed() bool {
+	return !e.IsRunning && time.Since(e.LastSeen) > longterm.LapsesAfter
 }
 
 // AddToHost gives a host's VMs their habits, and sets its guests that are off.
@@ -193,17 +233,32 @@ func (k *Habits) AddToHost(h *planner.Host, others []platform.OtherGuest) {
 	for _, other := range others {
 		g := k.guests[newKey(other.Reference, other.Name)]
 		isOff := other.Kind == platform.GuestShutOff && g != nil && byID[planner.VMID(g.entry.ID)] != nil
-		if isOff && !other.IsTemplate && g.keepsPlace() {
-			off = append(off, g.describePlace(other.Name))
+		if !isOff || other.IsTemplate {
+			continue
+		}
+
+		if place := g.findPlace(other.Name); place != nil {
+			off = append(off, *place)
 		}
 	}
+
+	for id, a := range k.arrivals {
+		isListed := slices.ContainsFunc(off, func(g longterm.OffGuest) bool { return g.ID == id })
+		if time.Now().Before(a.awaitedUntil) && !isListed && state.FindVM(h, planner.VMID(id)) == nil {
+			off = append(off, a.Place)
+		}
+	}
+
 	h.OffGuests = longterm.NewOffGuests(off, time.Now())
 }
 
-func (g *guest) keepsPlace() bool { return g.habit.IfOff != nil && !g.hasLeft && !g.isReleased }
+// findPlace returns nil if the guest is not expected back here.
+func (g *guest) findPlace(name string) *longterm.OffGuest {
+	if g.habit.IfOff == nil || g.hasLeft || g.isReleased {
+		return nil
+	}
 
-func (g *guest) describePlace(name string) longterm.OffGuest {
-	return longterm.OffGuest{
+	place := longterm.OffGuest{
 		ID:        g.entry.ID,
 		Name:      name,
 		VCPUs:     g.entry.LatestSize().VCPUs,
@@ -214,6 +269,8 @@ func (g *guest) describePlace(name string) longterm.OffGuest {
 		Stays:     g.stays,
 		Rules:     g.rules,
 	}
+
+	return new(place.CutTexts())
 }
 
 // FindLoad returns the older load of a guest that is or just was on this host; nil: it is not known.

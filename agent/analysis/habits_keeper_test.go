@@ -61,7 +61,7 @@ func TestWhichGuestsKeepAPlace(t *testing.T) {
 	}
 }
 
-func storeFiveDays(t *testing.T, e catalogEntry, neverStopped bool) Store {
+func storeFiveDays(t *testing.T, e catalogEntry, neverStopped bool) *historytest.Store {
 	var points []history.Point
 	for at := e.LastSeen.AddDate(0, 0, -5); at.Before(e.LastSeen); at = at.Add(5 * time.Minute) {
 		if neverStopped || at.UTC().Hour() >= 7 {

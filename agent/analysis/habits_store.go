@@ -20,6 +20,8 @@ const kindNote = "guest-note"
 type note struct {
 	// ReceivedLoad came from its last host.
 	ReceivedLoad *longterm.Load `json:"received_load,omitempty"`
+	// Unmeasured is when its earlier hosts measured nothing.
+	Unmeasured longterm.Periods `json:"unmeasured,omitempty"`
 	// LeftAt is when it last migrated away.
 	LeftAt time.Time `json:"left_at,omitzero"`
 	// ReleasedAt is when an operator last released its place.
@@ -104,18 +106,35 @@ func (k *Habits) readNote(id string) note {
 // learnGuest returns what could be read, also after an error.
 func (k *Habits) learnGuest(ctx context.Context, e catalogEntry, now time.Time) (*guest, error) {
 	n := k.readNote(e.ID)
+	if place := e.brought; place != nil {
+		return &guest{
+			entry:      e,
+			learnedAt:  now,
+			habit:      longterm.Habit{IfOff: &place.Hours},
+			load:       place.Load,
+			memoryMiB:  place.MemoryMiB,
+			isReleased: n.ReleasedAt.After(e.LastSeen),
+			stays:      place.Stays,
+			rules:      place.Rules,
+		}, nil
+	}
+
+	stay := e
+	stay.LastSeen = now
+	unmeasured, errUnmeasured := k.findUnmeasured(ctx, stay, n, now)
+
 	summary, err := k.opts.Summaries.ReadHours(ctx, e.ID, trend.HourOf(now.Add(-longterm.LoadWindow)), trend.HourOf(now)+1)
 	recent := trend.HourOf(now.Add(-longterm.HoursWindow))
 
 	return &guest{
 		entry: e, learnedAt: now, memoryMiB: findMemory(&e, summary.trim(recent, summary.End)),
-		habit:      longterm.LearnHabit(listActiveSlots(summary, recent), coarseStep, now),
+		habit:      longterm.LearnHabit(listActiveSlots(summary, recent), coarseStep, unmeasured, now),
 		load:       longterm.LearnLoad(listHourlyDemand(summary), time.Hour, n.ReceivedLoad, now),
 		hasLeft:    !e.IsRunning && n.LeftAt.Add(departureSlack).After(e.LastSeen),
 		isReleased: !e.IsRunning && n.ReleasedAt.After(e.LastSeen),
 		stays:      n.Stays,
 		rules:      n.Rules,
-	}, err
+	}, cmp.Or(err, errUnmeasured)
 }
 
 // listActiveSlots returns the steps in which a guest ran from an hour on, after those of the last earlier hour in which it did.

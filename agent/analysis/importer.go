@@ -9,6 +9,8 @@ import (
 // ImportStore keeps the history: history.Store.
 type ImportStore interface {
 	Import(k history.Key, points []history.Point) error
+	// Commit returns when all imports are on the disk.
+	Commit() error
 	TotalsStore
 }
 
@@ -21,6 +23,7 @@ type Importer struct {
 }
 
 // Import adds means of api.ImportStep. A signal that is refused does not keep the others out.
+// The others are on the disk when it returns.
 func (im Importer) Import(vm string, means map[history.Signal][]history.Point) error {
 	var errs []error
 	for signal, points := range means {
@@ -34,6 +37,7 @@ func (im Importer) Import(vm string, means map[history.Signal][]history.Point) e
 	}
 	if len(errs) < len(means) {
 		im.Relearn(vm)
+		errs = append(errs, im.Store.Commit())
 	}
 	return errors.Join(errs...)
 }

@@ -3,9 +3,11 @@ package analysis
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"headroom/agent/history"
 	"headroom/agent/history/historytest"
+	"headroom/agent/trend"
 )
 
 // pickyStore refuses the memory of each VM.
@@ -33,5 +35,21 @@ func TestRelearnsOnceIfSomethingWasAdded(t *testing.T) {
 		if relearns != c.relearns || !errors.Is(err, c.err) {
 			t.Errorf("%s: learned anew %d times, %v; want %d times, %v", name, relearns, err, c.relearns, c.err)
 		}
+	}
+}
+
+func TestImportThatSucceedsIsOnTheDisk(t *testing.T) {
+	store := &historytest.Store{}
+	old := history.Point{At: time.Now().AddDate(0, 0, -200), Mean: 2}
+	means := map[history.Signal][]history.Point{history.CPUUsed: {old}}
+
+	if err := (Importer{Store: store, Relearn: func(string) {}}).Import("web", means); err != nil {
+		t.Fatal(err)
+	}
+
+	store.LosePower()
+
+	if hour := trend.HourOf(old.At); readOldHours(store, "web", hour, hour+1)[hour] != 2 {
+		t.Error("a power failure has lost the import")
 	}
 }

@@ -106,11 +106,15 @@ func (s *Service) GatherLevels(ctx context.Context) (trend.History, []api.Silent
 	return combined, missing
 }
 
+// newYearGrid returns the hours that count for the runway.
+func newYearGrid() timeGrid {
+	first := trend.HourOf(time.Now()) - trend.MaxHours
+	return timeGrid{From: first.Time(), Step: time.Hour, Len: trend.MaxHours}
+}
+
 // askLevels returns the history of some hosts, and their copies of absent ones.
 func (s *Service) askLevels(ctx context.Context, targets []cluster.Host) (answered, absent []trend.Host, missing []api.SilentHost) {
-	first := trend.HourOf(time.Now()) - trend.MaxHours
-	r := request{Grid: timeGrid{From: first.Time(), Step: time.Hour, Len: trend.MaxHours}, AllLevels: true}
-	replies := levelsMethod.askHosts(ctx, s, r, targets...)
+	replies := levelsMethod.askHosts(ctx, s, request{Grid: newYearGrid(), AllLevels: true}, targets...)
 	for _, reply := range replies {
 		if reply.Missing != nil {
 			continue

@@ -12,6 +12,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/cluster"
 	"headroom/agent/driver"
+	"headroom/agent/history"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/state"
 	"headroom/agent/trend"
@@ -32,15 +34,19 @@ const (
 	callTimeout = 4 * time.Second
 )
 
+// ServiceStore is all that a Service needs of history.Store.
+type ServiceStore interface {
+	Store
+	CatalogStore
+	Clock() *history.Clock
+}
+
 // Options is what a Service is made from.
 type Options struct {
-	ID    planner.HostID
-	Name  string
-	Mesh  cluster.Transport // nil: the host stands alone
-	Store interface {
-		Store
-		CatalogStore
-	}
+	ID          planner.HostID
+	Name        string
+	Mesh        cluster.Transport // nil: the host stands alone
+	Store       ServiceStore
 	Interval    time.Duration // between two samples
 	Decisions   *records.Decisions
 	Migrations  *records.Migrations
@@ -52,6 +58,8 @@ type Options struct {
 	View      func() *state.Snapshot
 	HostName  func(planner.HostID) string
 	ListHosts func() []cluster.Host
+	// ListOffline is that of the driver.
+	ListOffline func(ctx context.Context, id string) ([]platform.Domain, error)
 	// ListFailures returns the failures of hosts that have hit a guest, or with "" any; nil: none are known.
 	ListFailures func(ctx context.Context, guest string, p api.Period) []api.HostFailure
 	// ComputePlan returns the cluster's plan; nil: the report has none.
@@ -107,6 +115,7 @@ func (s *Service) Serve() {
 	activityMethod.registerWith(s)
 	loadMethod.registerWith(s)
 	levelsMethod.registerWith(s)
+	copyMethod.registerWith(s)
 	displacedMethod.registerWith(s)
 	incidentsMethod.registerWith(s)
 	curvesMethod.registerWith(s)
@@ -123,7 +132,7 @@ func (s *Service) Run(ctx context.Context) error {
 	})
 	warming.Go(func() { work.Repeat(ctx, firstDiagnoses, time.Hour, s.prepareDiagnoses) })
 	warming.Go(func() { work.Repeat(ctx, firstCopy, copyInterval, s.copyLevels) })
-	warming.Go(func() { work.Repeat(ctx, time.Hour, units.Day, s.archiveLevels) })
+	warming.Go(func() { work.Repeat(ctx, firstCopy, copyInterval, s.archiveLevels) })
 	work.Repeat(ctx, catalogInterval, catalogInterval, func(context.Context) { s.updateCatalog() })
 	warming.Wait()
 	return nil

@@ -31,7 +31,13 @@ func OpenSet(o Options, far *vms.FarForecaster) (*Set, error) {
 		Location:    time.Local,
 		View:        o.View,
 		ListEntries: queries.listEntries,
+		Mesh:        o.Mesh,
+		ListHosts:   o.ListHosts,
+		ListOffline: o.ListOffline,
 	})
+	if err := habits.loadArrivals(); err != nil {
+		return nil, err
+	}
 
 	return &Set{Queries: queries, Habits: habits, Far: far, store: o.Store}, nil
 }

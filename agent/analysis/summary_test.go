@@ -291,7 +291,7 @@ func TestHabitsAreThoseOfThePoints(t *testing.T) {
 		got, err := habits.learnGuest(s.Context(), catalogEntry{ID: "web", IsContainer: true}, now)
 		s.check(err)
 
-		want := longterm.LearnHabit(samples, coarseStep, now)
+		want := longterm.LearnHabit(samples, coarseStep, nil, now)
 		if diff := gocmp.Diff(want, got.habit); diff != "" || want.IfOff == nil || want.IfRunning == nil {
 			t.Errorf("habit %+v (-want +got):\n%s", want, diff)
 		}
@@ -313,10 +313,7 @@ func TestHabitsAreThoseOfThePoints(t *testing.T) {
 }
 
 // newService knows only the guest web.
-func (s *summarySite) newService(store interface {
-	Store
-	CatalogStore
-}) *Service {
+func (s *summarySite) newService(store ServiceStore) *Service {
 	decisions, errDecisions := records.LoadDecisions(store)
 	migrations, errMigrations := records.LoadMigrations(store)
 

@@ -14,6 +14,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
+	"headroom/predict/longterm"
 )
 
 const (
@@ -68,6 +69,8 @@ type catalogEntry struct {
 	ReportsCacheAsUsed bool `json:"reports_cache_as_used,omitempty"`
 
 	savedAt time.Time
+	// brought is only set in an entry that stands for an arrival.
+	brought *longterm.OffGuest
 }
 
 // SizeAt returns the size at a time, or the oldest one that is known.

@@ -38,3 +38,6 @@ func (e *catalogEntry) sumTimeHere(from time.Time, lasts time.Duration) time.Dur
 
 	return max(0, here)
 }
+
+// wasHereAt reports whether the VM belonged to this host at a time.
+func (e *catalogEntry) wasHereAt(at time.Time) bool { return e.sumTimeHere(at, time.Second) > 0 }

@@ -31,6 +31,8 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 		errs = append(errs, err)
 		if len(history) > 0 && c.opts.OlderLoads != nil {
 			history[0].OlderLoad = c.opts.OlderLoads.FindLoad(string(vm))
+			history[0].Unmeasured, err = c.opts.OlderLoads.ListUnmeasured(context.Background(), string(vm))
+			errs = append(errs, err)
 		}
 		for _, p := range history {
 			p.CoreSpeed = speed
@@ -42,11 +44,14 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 	})
 }
 
-// OlderLoads keeps the CPU demand of VMs from before the history that is sent in full.
+// OlderLoads keeps the CPU demand of VMs from before the history that is sent in full, and the gaps
+// of that history in which nothing was measured.
 type OlderLoads interface {
 	// FindLoad returns nil if none is known.
 	FindLoad(vm string) *longterm.Load
 	ReceiveLoad(vm string, load *longterm.Load)
+	ListUnmeasured(ctx context.Context, vm string) (longterm.Periods, error)
+	ReceiveUnmeasured(vm string, periods []longterm.Period)
 }
 
 // ExpectKnowledge lets a host send what it knows of a VM that has come without a lease.
@@ -108,6 +113,9 @@ func (c *Cluster) answerHistory(_ context.Context, from mesh.HostID, body []byte
 	}
 	if p.OlderLoad != nil && c.opts.OlderLoads != nil {
 		c.opts.OlderLoads.ReceiveLoad(p.VM, p.OlderLoad.Scale(sender.CoresPerCore(host.CoreSpeed)))
+	}
+	if c.opts.OlderLoads != nil {
+		c.opts.OlderLoads.ReceiveUnmeasured(p.VM, p.Unmeasured)
 	}
 	if c.opts.Relearn != nil { // the VM may be here already
 		c.opts.Relearn(p.VM)

@@ -111,3 +111,9 @@ func (discarded) Delete(string) error                   { return nil }
 func (discarded) PutUrgent(string, []byte) error        { return nil }
 func (discarded) CheckSpace() error                     { return nil }
 func (discarded) Each(func(string, []byte) error) error { return nil }
+
+// Commit has nothing to write.
+func (discarded) Commit() error { return nil }
+
+// Clock returns one that has not jumped.
+func (discarded) Clock() *history.Clock { return history.NewSystemClock() }

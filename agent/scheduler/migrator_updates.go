@@ -106,6 +106,8 @@ func (m *Migrator) endArrival(u migration.Update) {
 		m.opts.Maintenance.Returner.NoteArrival(&need)
 		if need.Method != planner.MethodOffline {
 			m.handovers.add(u.VM, &need)
+		} else if need.Place != nil {
+			m.opts.Habits.ReceivePlace(*need.Place, need.CoreSpeed)
 		}
 	}
 

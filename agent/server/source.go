@@ -64,7 +64,7 @@ type Mesh interface {
 // Store tells about the history: history.Store.
 type Store interface {
 	analysis.Store
-	Import(k history.Key, points []history.Point) error
+	analysis.ImportStore
 	Stats() history.Stats
 	Err() error
 }

@@ -139,6 +139,45 @@ func (s Series) Merge(other Series, first, end Hour) Series {
 	return merged.Trim(first, end)
 }
 
+// FillGaps returns the year before an hour, with the hours that only another record of the same host knows.
+func (h Host) FillGaps(other Host, end Hour) Host {
+	fill := func(own, others Series) Series {
+		filled := NewSeries(end-MaxHours, end, math.NaN())
+		filled.fillFrom(own, 1)
+		filled.fillFrom(others, 1)
+
+		return filled.Trim(end-MaxHours, end)
+	}
+
+	h.Measured = fill(h.Measured, other.Measured)
+	h.Imported = fill(h.Imported, other.Imported).Trim(end-MaxHours, h.Measured.First)
+
+	return h
+}
+
+// KeepCommon returns the hours of the year before one that two copies of a host both know, each with the lower level.
+func (h Host) KeepCommon(other Host, end Hour) Host {
+	keep := func(first, second Series) Series {
+		common := NewSeries(end-MaxHours, end, math.NaN())
+		common.fillFrom(first, 1)
+
+		for i := range common.Cores {
+			if k := i + int(common.First) - int(second.First); second.isKnown(k) {
+				common.Cores[i] = min(common.Cores[i], second.Cores[k])
+				common.Allocated[i] = min(common.Allocated[i], second.Allocated[k])
+			} else {
+				common.Cores[i], common.Allocated[i] = math.NaN(), math.NaN()
+			}
+		}
+
+		return common.Trim(end-MaxHours, end)
+	}
+
+	h.Measured, h.Imported = keep(h.Measured, other.Measured), keep(h.Imported, other.Imported)
+
+	return h
+}
+
 // RoundBefore keeps three digits of the hours before one, which halves their compressed size.
 func (s Series) RoundBefore(end Hour) {
 	for _, values := range []api.Values{s.Cores, s.Allocated, s.LowCores} {

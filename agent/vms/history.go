@@ -24,8 +24,9 @@ type Past struct {
 	Peaks []byte `json:"peaks,omitempty"`
 	// CoreSpeed is that of the host that sends it.
 	CoreSpeed float64 `json:"core_speed,omitempty"`
-	// OlderLoad is only beside the first signal.
-	OlderLoad *longterm.Load `json:"older_load,omitempty"`
+	// OlderLoad and Unmeasured are only beside the first signal. Unmeasured is when its hosts measured nothing.
+	OlderLoad  *longterm.Load   `json:"older_load,omitempty"`
+	Unmeasured longterm.Periods `json:"unmeasured,omitempty"`
 }
 
 const maxHistoryMeans = int(farMemory/farInterval) + 1

@@ -280,6 +280,12 @@ func (d *drain) addOfflineGuests(live *packing) *packing {
 		}
 	}
 	all := d.packKeepingBackups(live.cloneEmpty(), append(joinByAffinity(leaving), staying...))
+	if d.Overcommit && d.countLeftOut(all) > 0 {
+		for _, u := range leaving {
+			u.allowOvercommit()
+		}
+		all = d.packKeepingBackups(live.cloneEmpty(), append(joinByAffinity(leaving), staying...))
+	}
 	all.units = slices.Concat(live.units, all.units)
 	maps.Copy(all.to, live.to)
 	for report, h := range live.changed {

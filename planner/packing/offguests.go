@@ -124,7 +124,24 @@ func (u *unit) findKept(h *host, now time.Time) longterm.Kept {
 		growth.AddExpected(&h.OffGuests[own].Hours, -h.OffGuests[own].MemoryMiB)
 	}
 
-	return growth.FindKept(now.Add(u.stay.beginsIn), cmp.Or(u.stay.lasts, longterm.Week))
+	return growth.FindKeptIn(u.findOfflineHours(), now.Add(u.stay.beginsIn), cmp.Or(u.stay.lasts, longterm.Week))
+}
+
+// findOfflineHours returns those in which a unit that migrates while it is off takes memory, and nil for another unit.
+func (u *unit) findOfflineHours() *longterm.Hours {
+	var hours longterm.Hours
+
+	for _, n := range u.needs {
+		if n.Method != planner.MethodOffline {
+			return nil
+		}
+
+		if isOff(n) && n.Overcommit != planner.OvercommitAnywhere {
+			hours.Add(n.UsualHours)
+		}
+	}
+
+	return &hours
 }
 
 // standsFor reports whether a unit is the request to start a guest that is off.
@@ -155,8 +172,7 @@ func (u *unit) describeTakenPlace(h *host, now time.Time) string {
 	left := h.memoryLeft(0, u.needs...)
 
 	if n := u.needs[0]; isOff(n) && len(u.needs) == 1 {
-		needed, free := units.FormatSizes(n.UsualMemory, max(0, left-planner.MiB(kept.MemoryMiB)+n.UsualMemory))
-		return fmt.Sprintf("needs %s of memory when it usually runs, on %s, and %s are free then", needed, longterm.FormatTime(kept.At), free)
+		return kept.DescribeLack(float64(n.UsualMemory), float64(left))
 	}
 
 	if i := slices.IndexFunc(u.needs, isOff); i >= 0 {

@@ -16,7 +16,7 @@ func newOffGuest(memory planner.MiB, startsIn time.Duration) longterm.OffGuests 
 		samples = append(samples, longterm.Sample{At: now.Add(startsIn).AddDate(0, 0, -days), Cores: 0.1})
 	}
 
-	hours := longterm.LearnHabit(samples, time.Hour, now).IfOff
+	hours := longterm.LearnHabit(samples, time.Hour, nil, now).IfOff
 	return longterm.OffGuests{{ID: "id-rds", Name: "rds", MemoryMiB: float64(memory), Hours: *hours}}
 }
 

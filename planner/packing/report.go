@@ -254,6 +254,9 @@ func describeArrival(n *planner.Need, now time.Time) VM {
 func NewOfflineVM(guest *planner.VM, now time.Time) VM {
 	out := VM{Need: RequirementsOf(guest), Home: guest.Home.Host, Devices: DevicesOf(guest), Backup: guest.Backup}
 	out.Devices.CPUModel = ""
+	if place := guest.Place; place != nil {
+		out.Need.UsualHours, out.Need.UsualMemory = &place.Hours, planner.MiB(place.MemoryMiB)
+	}
 	out.Need.Profile = planner.NewProfile(now, risk.Demand{units.CPU: constantSeries(0)})
 	return out
 }

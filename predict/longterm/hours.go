@@ -40,6 +40,13 @@ func findSlot(at time.Time) int {
 func (h *Hours) hasSlot(slot int) bool { return h[slot/8]&(1<<(slot%8)) != 0 }
 func (h *Hours) addSlot(slot int)      { h[slot/8] |= 1 << (slot % 8) }
 
+// Add adds other hours.
+func (h *Hours) Add(other *Hours) {
+	for i := range h {
+		h[i] |= other[i]
+	}
+}
+
 // Covers reports whether a time is among the hours. nil stands for all hours.
 func (h *Hours) Covers(at time.Time) bool { return h == nil || h.hasSlot(findSlot(at)) }
 
@@ -114,8 +121,9 @@ type attendance struct {
 
 // LearnHabit takes samples of some length, the oldest first. The hours follow the local time of now across a change of
 // daylight saving time.
-func LearnHabit(samples []Sample, length time.Duration, now time.Time) Habit {
-	seen := countAttendance(samples, length, now)
+func LearnHabit(samples []Sample, length time.Duration, unmeasured Periods, now time.Time) Habit {
+	breaks := listBreaks(samples, length, unmeasured, now)
+	seen := countAttendance(samples, length, breaks, now)
 
 	var ifOff, ifRunning Hours
 	hasBreak := false
@@ -134,7 +142,7 @@ func LearnHabit(samples []Sample, length time.Duration, now time.Time) Habit {
 	}
 
 	var habit Habit
-	if ifOff != (Hours{}) && hasComeBack(samples, length, now) {
+	if ifOff != (Hours{}) && hasComeBack(breaks[:len(breaks)-1], now) {
 		habit.IfOff = &ifOff
 	}
 	if hasBreak {
@@ -145,16 +153,16 @@ func LearnHabit(samples []Sample, length time.Duration, now time.Time) Habit {
 
 // hasComeBack reports whether a guest has run again after a long break, or after several short ones. A guest that
 // always ran until somebody shut it down is not expected back.
-func hasComeBack(samples []Sample, length time.Duration, now time.Time) bool {
-	breaks := 0
-	for i := 1; i < len(samples); i++ {
-		lasted := samples[i].At.Sub(samples[i-1].At) - length
-		if now.Sub(samples[i].At) > HoursWindow || lasted < SlotLength {
+func hasComeBack(ended []Period, now time.Time) bool {
+	count := 0
+	for _, p := range ended {
+		lasted := p.Until.Sub(p.From)
+		if now.Sub(p.Until) > HoursWindow || lasted < SlotLength {
 			continue
 		}
 
-		breaks++
-		if lasted >= longBreak || breaks >= usualDays {
+		count++
+		if lasted >= longBreak || count >= usualDays {
 			return true
 		}
 	}
@@ -162,8 +170,8 @@ func hasComeBack(samples []Sample, length time.Duration, now time.Time) bool {
 }
 
 // countAttendance counts a slot as on if the guest ran for more than half of it. So a guest that stops at 19:00 and one
-// that starts then share none.
-func countAttendance(samples []Sample, length time.Duration, now time.Time) (seen attendance) {
+// that starts then share none. A slot in which it was mostly not measured does not count.
+func countAttendance(samples []Sample, length time.Duration, breaks []Period, now time.Time) (seen attendance) {
 	from := now.Add(-HoursWindow)
 	ranFor := map[int64]time.Duration{}
 	first := now
@@ -179,15 +187,25 @@ func countAttendance(samples []Sample, length time.Duration, now time.Time) (see
 		from = first
 	}
 
+	offFor := map[int64]time.Duration{}
+	for _, p := range breaks {
+		for at := findLater(p.From, from); at.Before(p.Until); at = at.Truncate(SlotLength).Add(SlotLength) {
+			slot := at.Truncate(SlotLength)
+			offFor[slot.Unix()] += findEarlier(p.Until, slot.Add(SlotLength)).Sub(at)
+		}
+	}
+
 	_, presentOffset := now.Zone()
 	for at := from.Truncate(SlotLength); at.Add(SlotLength).Before(now); at = at.Add(SlotLength) {
 		_, offset := at.In(now.Location()).Zone()
 		slot := findSlot(at.Add(time.Duration(offset-presentOffset) * time.Second))
-		seen.observed.addSlot(slot)
-		if ranFor[at.Unix()] > SlotLength/2 {
+		switch {
+		case ranFor[at.Unix()] > SlotLength/2:
+			seen.observed.addSlot(slot)
 			seen.ran.addSlot(slot)
 			seen.daysOn[slot%daySlots]++
-		} else {
+		case offFor[at.Unix()] >= SlotLength/2:
+			seen.observed.addSlot(slot)
 			seen.daysOff[slot%daySlots]++
 		}
 	}

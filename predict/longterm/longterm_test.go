@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 	_ "time/tzdata" // a bare machine has no time zones
@@ -40,7 +41,7 @@ func isOfficeHour(at time.Time) bool {
 }
 
 func learnHabit(now time.Time, days int, isOn func(time.Time) bool) Habit {
-	return LearnHabit(listSamples(now, days, runIf(isOn)), sampleLength, now)
+	return LearnHabit(listSamples(now, days, runIf(isOn)), sampleLength, nil, now)
 }
 
 func TestHabitRepeatsTheWeek(t *testing.T) {
@@ -186,4 +187,48 @@ func FuzzOffGuests(f *testing.F) {
 			t.Errorf("%s gives %g", text, sum)
 		}
 	})
+}
+
+func TestUnmeasuredTimeIsNoBreak(t *testing.T) {
+	now := time.Date(2027, 1, 13, 12, 0, 0, 0, time.UTC)
+	hoursAgo := func(from, until float64) Period {
+		at := func(hours float64) time.Time { return now.Add(-time.Duration(hours * float64(time.Hour))) }
+		return Period{From: at(from), Until: at(until)}
+	}
+	outages := Periods{hoursAgo(82, 81), hoursAgo(58, 57), hoursAgo(34, 33)}
+
+	for name, c := range map[string]struct {
+		gaps, unmeasured Periods
+		isExpectedBack   bool
+	}{
+		"seen off":                {gaps: Periods{hoursAgo(10, 4)}, isExpectedBack: true},
+		"its agent was stopped":   {gaps: Periods{hoursAgo(10, 4)}, unmeasured: Periods{hoursAgo(10, 4)}},
+		"briefly seen off":        {gaps: Periods{hoursAgo(10, 4)}, unmeasured: Periods{hoursAgo(9.5, 4)}},
+		"its host slept":          {gaps: Periods{hoursAgo(10, 4)}, unmeasured: Periods{hoursAgo(9.5, 4.5)}, isExpectedBack: true},
+		"an outage of each night": {gaps: outages, unmeasured: outages},
+	} {
+		isOn := func(at time.Time) bool {
+			return !slices.ContainsFunc(c.gaps, func(p Period) bool { return !at.Before(p.From) && at.Before(p.Until) })
+		}
+
+		habit := LearnHabit(listSamples(now, 10, runIf(isOn)), sampleLength, c.unmeasured, now)
+		if (habit.IfOff != nil) != c.isExpectedBack || habit.IfRunning != nil {
+			t.Errorf("%s: expected back: %t; expected to stop: %t", name, habit.IfOff != nil, habit.IfRunning != nil)
+		}
+	}
+}
+
+func TestPeriodsOfAnotherHostAreBounded(t *testing.T) {
+	now := time.Date(2027, 1, 13, 12, 0, 0, 0, time.UTC)
+	periods := []Period{{From: now.Add(time.Hour), Until: now.Add(-time.Hour)}, {From: now, Until: now.Add(Week)}}
+
+	for i := range 1000 {
+		from := now.Add(-time.Duration(i+1) * time.Minute)
+		periods = append(periods, Period{From: from, Until: from.Add(time.Second)})
+	}
+
+	joined := JoinPeriods(periods, now)
+	if len(joined) != maxPeriods || !joined[maxPeriods-1].From.Equal(now.Add(-time.Minute)) {
+		t.Errorf("%d periods, the last %v", len(joined), joined[len(joined)-1])
+	}
 }

@@ -65,6 +65,12 @@ func (r *Rules) Equal(other *Rules) bool {
 		slices.Equal(a.PreferNear, b.PreferNear) && slices.Equal(a.PreferApart, b.PreferApart)
 }
 
+// CutTexts returns the guest within the limits of a report between hosts.
+func (g OffGuest) CutTexts() OffGuest {
+	g.Name, g.Stays = fmt.Sprintf("%.*s", maxName, g.Name), fmt.Sprintf("%.*s", maxReason, g.Stays)
+	return g
+}
+
 // OffGuests are those of one host, the largest first.
 type OffGuests []OffGuest
 
@@ -74,8 +80,7 @@ func NewOffGuests(guests []OffGuest, now time.Time) OffGuests {
 		return cmp.Or(cmp.Compare(b.MemoryMiB, a.MemoryMiB), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	for i := range guests {
-		guests[i].Name = fmt.Sprintf("%.*s", maxName, guests[i].Name)
-		guests[i].Stays = fmt.Sprintf("%.*s", maxReason, guests[i].Stays)
+		guests[i] = guests[i].CutTexts()
 	}
 	if len(guests) <= maxOffGuests {
 		return guests
@@ -87,9 +92,7 @@ func NewOffGuests(guests []OffGuest, now time.Time) OffGuests {
 	for _, g := range rest {
 		merged.VCPUs += g.VCPUs
 		merged.MemoryMiB += g.MemoryMiB
-		for i := range g.Hours {
-			merged.Hours[i] |= g.Hours[i]
-		}
+		merged.Hours.Add(&g.Hours)
 		if g.Load != nil {
 			loads = append(loads, g.Load)
 		}
@@ -100,12 +103,14 @@ func NewOffGuests(guests []OffGuest, now time.Time) OffGuests {
 
 // IsValid reports whether another host can have these guests.
 func (guests OffGuests) IsValid() bool {
-	isInvalid := func(g OffGuest) bool {
-		isTooLong := len(g.ID) > 2*maxName || len(g.Name) > 4*maxName || len(g.Stays) > 4*maxReason
-		isTooLong = isTooLong || g.Rules != nil && !g.Rules.Equal(g.Rules.Trim())
-		return isTooLong || g.VCPUs < 0 || !(g.MemoryMiB >= 0 && g.MemoryMiB <= maxMemoryMiB)
-	}
-	return len(guests) <= maxOffGuests && !slices.ContainsFunc(guests, isInvalid)
+	return len(guests) <= maxOffGuests && !slices.ContainsFunc(guests, func(g OffGuest) bool { return !g.IsValid() })
+}
+
+// IsValid reports whether another host can have this guest.
+func (g OffGuest) IsValid() bool {
+	isTooLong := len(g.ID) > 2*maxName || len(g.Name) > 4*maxName || len(g.Stays) > 4*maxReason
+	isTooLong = isTooLong || g.Rules != nil && !g.Rules.Equal(g.Rules.Trim())
+	return !isTooLong && g.VCPUs >= 0 && g.MemoryMiB >= 0 && g.MemoryMiB <= maxMemoryMiB
 }
 
 // ListNames returns the guests that usually run at a time.
@@ -168,11 +173,16 @@ type Kept struct {
 }
 
 // FindKept returns the highest growth within a period. So guests of the day and of the night are not added up.
-func (g *Growth) FindKept(from time.Time, lasts time.Duration) (kept Kept) {
+func (g *Growth) FindKept(from time.Time, lasts time.Duration) Kept {
+	return g.FindKeptIn(nil, from, lasts)
+}
+
+// FindKeptIn is FindKept for some hours of the period; nil: all.
+func (g *Growth) FindKeptIn(hours *Hours, from time.Time, lasts time.Duration) (kept Kept) {
 	const roundingMiB = 1e-3
 
 	for at := range iterateSlots(from, lasts) {
-		if grown := g[findSlot(at)]; grown > kept.MemoryMiB+roundingMiB {
+		if grown := g[findSlot(at)]; grown > kept.MemoryMiB+roundingMiB && hours.Covers(at) {
 			kept = Kept{MemoryMiB: grown, At: at}
 		}
 	}
@@ -190,6 +200,12 @@ func (k Kept) Describe(guests OffGuests) string {
 		who = fmt.Sprintf("%s and %d more, which are off and usually run", names[0], len(names)-1)
 	}
 	return fmt.Sprintf("keeps %s for %s on %s", units.FormatSize(k.MemoryMiB), who, FormatTime(k.At))
+}
+
+// DescribeLack says why a host with some free memory cannot keep that much, which includes the place of an arriving guest.
+func (k Kept) DescribeLack(placeMiB, freeMiB float64) string {
+	needed, free := units.FormatSizes(placeMiB, max(0, freeMiB-k.MemoryMiB+placeMiB))
+	return fmt.Sprintf("needs %s of memory when it usually runs, on %s, and %s are free then", needed, FormatTime(k.At), free)
 }
 
 // FormatTime names a time of the week, such as "Tuesday at 07:00 UTC".
