@@ -79,7 +79,7 @@ func TestHoldOutlastsChurn(t *testing.T) {
 
 		s.hosts["h0"].stopAgent()
 		s.forgetTasksOf(terraformUser)
-		journal := s.hosts["h0"].journal
+		journal := &s.hosts["h0"].journal
 		for i := range runners {
 			record := fmt.Appendf(
 				nil,
@@ -190,7 +190,7 @@ func TestUpgradeReleasesNoClone(t *testing.T) {
 
 		// The last release has written neither of these entries.
 		s.hosts["h0"].stopAgent()
-		journal := s.hosts["h0"].journal
+		journal := &s.hosts["h0"].journal
 		keys := []string{"statement/unmarked"}
 		s.failOn(journal.Each(func(key string, _ []byte) error {
 			if strings.HasPrefix(key, "managed/") {
