@@ -278,6 +278,7 @@ func (a *Agent) connectParts(self peers.Self, checker *health.Checker) {
 			a.migrator.AddToHost,
 			state.NewContributor(a.admission.MarkWaitingCopies),
 			state.NewContributor(a.state.AddSwap),
+			state.NewContributor(a.analysis.Habits.AddArrivals),
 			state.NewContributor(a.maintenance.AddHomes),
 			state.NewContributor(a.capacity.Zones.AddToHost),
 			state.NewContributor(a.maintenance.Drainer.AddToHost),

@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/cluster"
 	"headroom/agent/platform"
+	"headroom/agent/state"
 	"headroom/internal/names"
 	"headroom/planner"
 	"headroom/predict/longterm"
@@ -110,6 +111,28 @@ func (k *Habits) ReceivePlace(place longterm.OffGuest, coreSpeed float64) {
 	}
 
 	k.saveArrival(arrival{Place: place, awaitedUntil: time.Now().Add(arrivalTime)})
+}
+
+// AddArrivals adds the places that have arrived since AddToHost, so that they count as soon as their leases end.
+func (k *Habits) AddArrivals(h *planner.Host) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	if all := k.appendAwaited(slices.Clip(h.OffGuests), h); len(all) > len(h.OffGuests) {
+		h.OffGuests = longterm.NewOffGuests(all, time.Now())
+	}
+}
+
+// appendAwaited adds the places of the guests that have arrived, and were not learned yet. The caller holds mu.
+func (k *Habits) appendAwaited(places []longterm.OffGuest, h *planner.Host) []longterm.OffGuest {
+	for id, a := range k.arrivals {
+		isListed := slices.ContainsFunc(places, func(g longterm.OffGuest) bool { return g.ID == id })
+		if time.Now().Before(a.awaitedUntil) && !isListed && state.FindVM(h, planner.VMID(id)) == nil {
+			places = append(places, a.Place)
+		}
+	}
+
+	return places
 }
 
 func (k *Habits) saveArrival(a arrival) {

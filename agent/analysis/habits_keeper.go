@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -242,14 +241,7 @@ func (k *Habits) AddToHost(h *planner.Host, others []platform.OtherGuest) {
 		}
 	}
 
-	for id, a := range k.arrivals {
-		isListed := slices.ContainsFunc(off, func(g longterm.OffGuest) bool { return g.ID == id })
-		if time.Now().Before(a.awaitedUntil) && !isListed && state.FindVM(h, planner.VMID(id)) == nil {
-			off = append(off, a.Place)
-		}
-	}
-
-	h.OffGuests = longterm.NewOffGuests(off, time.Now())
+	h.OffGuests = longterm.NewOffGuests(k.appendAwaited(off, h), time.Now())
 }
 
 // findPlace returns nil if the guest is not expected back here.

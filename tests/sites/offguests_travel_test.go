@@ -93,13 +93,13 @@ func TestOfflineMigrationMustFitTheUsualHours(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for range 20 { // its memory is never free
+		for range 40 { // once it has its lease, its memory is never free
+			time.Sleep(500 * time.Millisecond)
+
 			_, err := Try[api.MigrateReply](second, "POST /vms/web0/migrate", api.MigrateRequest{To: "hv3"})
 			if err == nil {
 				t.Fatal("web0 takes the memory of rds0")
 			}
-
-			time.Sleep(2 * time.Second)
 		}
 
 		third.StopAgent()
