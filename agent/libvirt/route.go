@@ -31,9 +31,6 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mov
 	source := tunnel.Source{OpenStream: d.agent.Mesh.OpenStream, DropCopy: d.hv.DropCopy, Folder: tunnel.DefaultFolder, Transport: transport}
 	files, err := d.sendFiles(ctx, e, &dom)
 	out := mover.Route{Tunnelled: transport.Tunnelled, Relocations: files.Relocations, VouchedImages: dom.HasVouchedImages()}
-	// When such a mirror is aborted, QEMU frees a bitmap that the guest's pending writes still use, and may crash
-	// (mirror_run in block/mirror.c). So it needs an operator's flag, and migration.auto_converge is not enough.
-	out.SynchronousWrites = files.SynchronousWrites && e.Tuning.AllowThrottling
 	out.BytesSent = func() uint64 { return files.Bytes }
 	if err == nil && len(files.Relocations) > 0 {
 		err = d.checkSameDevices(ctx, &dom)
@@ -45,7 +42,6 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mov
 		return out, err
 	}
 	source.IsReachable = d.agent.Cluster.IsReachable
-	source.HasSynchronousWrites = out.SynchronousWrites && e.Tuning.DiskSpeed == 0
 	session := d.compression.Begin(ctx, e.To)
 	source.Compression = session
 	r, err := source.Open(e, dom.Name, len(out.Disks) > 0)

@@ -53,7 +53,6 @@ These guests only move with a flag:
   VMs that fit only by their use  --overcommit
 
 With libvirt, the old disk images stay on this host unless you add --delete-source.
-With --allow-throttling on libvirt, QEMU can crash if a copy of local disks is aborted.
 
 With --force the drain fills hosts to their limit and suspends anti-affinity until the VMs
 return, where necessary. It never exceeds a memory limit or skips a safety check.

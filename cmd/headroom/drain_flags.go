@@ -15,7 +15,7 @@ func addDrainFlags(flags *pflag.FlagSet, r *api.DrainRequest) {
 	addDeleteSourceFlag(flags, &r.DeleteSource)
 	flags.BoolVar(&r.Offline, "offline", false, "also move the guests that are shut off")
 	flags.BoolVar(&r.RestartContainers, "restart-containers", false, "also move running containers, each with a restart")
-	flags.BoolVar(&r.AllowThrottling, "allow-throttling", false, "slow down busy VMs until their migrations converge; risky with local disks")
+	flags.BoolVar(&r.AllowThrottling, "allow-throttling", false, "slow down busy VMs until their migrations converge")
 	cli.AddMilliseconds(flags, &r.MaxDowntimeMS, "max-downtime", "maximum downtime of a busy VM")
 	addOvercommitFlag(flags, &r.Overcommit)
 	flags.BoolVar(&r.Force, "force", false, "fill other hosts to their limit, and suspend anti-affinity until the VMs return")

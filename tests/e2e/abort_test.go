@@ -12,7 +12,7 @@ import (
 
 const (
 	signalQEMU = "qemu=$(cat /run/libvirt/qemu/app.pid) || exit 0; kill "
-	// startWriterMirror begins a copy for which the guest's writes wait. The destination may still be recovering from an outage.
+	// startWriterMirror begins a copy of a disk that is being written. The destination may still be recovering from an outage.
 	startWriterMirror = startRandomWriter + `; slow_link; await 'virsh domblkstat app vda | grep "wr_req [1-9]"'
 		await 'migrate app h1 --allow-throttling'; await_mirror`
 	// awaitWrites waits for more writes than replies in transit could complete.
@@ -26,14 +26,14 @@ func checkAborts(site storageSite) {
 	site.runCase("repeated cancellations", func(s storageSite) {
 		s.mustRun(0, startLargeVM+"slow_link; for n in 1 2 3 4; do migrate app h1; headroom migrate app --cancel; done"+fastLink+"move app h1")
 	})
-	site.runSynchronousAbort("cancellation while its QEMU hangs", func(s storageSite) error {
+	site.runAbort("cancellation while its QEMU hangs", func(s storageSite) error {
 		s.mustRun(1, signalQEMU+"-STOP $qemu; sleep 2")
 		errWrites := s.checkWithin(5*time.Second, "headroom migrate app --cancel >/dev/null 2>&1 &\n"+awaitWrites)
 		s.mustRun(1, signalQEMU+"-CONT $qemu || true")
 		s.mustRun(0, awaitEnd)
 		return errWrites
 	})
-	site.runSynchronousAbort("dead host", func(s storageSite) error {
+	site.runAbort("dead host", func(s storageSite) error {
 		host := s.c.Lab.Host(1)
 		if err := s.c.Lab.CutLink(host); err != nil {
 			return err
@@ -45,26 +45,15 @@ func checkAborts(site storageSite) {
 	})
 }
 
-// maxAbortTries bounds the repetitions of a case whose QEMU has crashed.
-const maxAbortTries = 3
-
-// runSynchronousAbort runs a case that aborts a synchronous mirror, after which the guest must still run. QEMU has a
-// use-after-free there. So the case is repeated if libvirt reports that QEMU has crashed, and for no other failure.
-func (s storageSite) runSynchronousAbort(name string, abort func(storageSite) error) {
+// runAbort runs a case that aborts a mirror, after which the guest must still run.
+func (s storageSite) runAbort(name string, abort func(storageSite) error) {
 	s.runCase(name, func(s storageSite) {
-		for try := 1; ; try++ {
-			s.mustRun(0, startWriterMirror)
-			err := abort(s)
-			state := s.mustRun(0, "virsh domstate app --reason")
-			if err == nil && strings.HasPrefix(state, "running") {
-				return
-			}
-			if state != "shut off (crashed)" || try == maxAbortTries {
-				s.t.Fatalf("the VM is %s: %v", state, err)
-			}
-			s.t.Log("QEMU has crashed, so the case is repeated:\n" + s.mustRun(0, "tail -n 5 /var/log/libvirt/qemu/app.log"))
-			s.mustRun(0, awaitEnd)
-			s.removeVMs()
+		s.mustRun(0, startWriterMirror)
+		err := abort(s)
+
+		state := s.mustRun(0, "virsh domstate app --reason")
+		if err != nil || !strings.HasPrefix(state, "running") {
+			s.t.Fatalf("the VM is %s: %v", state, err)
 		}
 	})
 }
@@ -74,11 +63,11 @@ func TestSlowFaults(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	site := prepareStorageSite(t)
 	site.startAgents(nil)
-	site.runSynchronousAbort("the destination's QEMU hangs", func(s storageSite) error {
+	site.runAbort("the destination's QEMU hangs", func(s storageSite) error {
 		s.mustRun(1, signalQEMU+"-STOP $qemu")
 		errWrites := s.checkWithin(20*time.Second, awaitWrites)
 		s.mustRun(1, signalQEMU+"-CONT $qemu || true")
-		s.mustRun(0, awaitEnd)
+		s.mustRun(0, "headroom migrate app --cancel\n"+awaitEnd)
 		return errWrites
 	})
 	site.runCase("short outage", func(s storageSite) {

@@ -122,7 +122,9 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	})
 	site.runCase("clone in the pool", checkPoolJobIsAwaited)
 	site.runCase("random writer", func(s storageSite) { // the link carries the whole disk in 14 seconds
-		s.mustRun(0, startRandomWriter+"; slow_link; await 'virsh domblkstat app vda | grep \"wr_req [1-9]\"'; move app h1 --allow-throttling")
+		s.mustRun(0, startRandomWriter+"; slow_link; await 'virsh domblkstat app vda | grep \"wr_req [1-9]\"'")
+		s.mustRefuse(0, "move app h1 --allow-throttling", "shut it down and use --offline")
+		s.mustRun(0, awaitWrites+fastLink+"virsh destroy app; await 'move app h1'")
 	})
 	// QEMU stops only once the mirror has caught up, and answers nothing meanwhile. On the slow link, that would
 	// coincide with the agent's abort after migration.no_progress.

@@ -1,8 +1,6 @@
 package hypervisor
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -16,23 +14,6 @@ type Relocation struct {
 	From, To string // paths
 	Pool     string // set if a definition names the file as a volume
 	IsDevice bool
-}
-
-// HasSynchronousMirror reports whether the installed libvirt and QEMU support MigrateRequest.SynchronousWrites.
-func (d *Libvirt) HasSynchronousMirror(ctx context.Context) bool {
-	isSupported, _ := callLibvirt(ctx, d, d.domainPool, "read the versions", func(c *libvirt.Connect) (bool, error) {
-		libvirtVersion, errLibvirt := c.GetLibVersion()
-		qemuVersion, errQEMU := c.GetVersion()
-		return isSynchronousMirrorSafe(libvirtVersion, qemuVersion), errors.Join(errLibvirt, errQEMU)
-	}) // false after an error
-	return isSupported
-}
-
-// isSynchronousMirrorSafe takes versions as libvirt encodes them. Before QEMU 7.2 the mode may not converge, and two
-// later series could crash in it on a small write of zeros.
-func isSynchronousMirrorSafe(libvirtVersion, qemuVersion uint32) bool {
-	mayCrash := 10_001_000 <= qemuVersion && qemuVersion < 10_001_005 || 10_002_000 <= qemuVersion && qemuVersion < 10_002_002
-	return libvirtVersion >= 8_000_000 && qemuVersion >= 7_002_000 && !mayCrash
 }
 
 // addDisks lets libvirt copy disks too. If a file has another path at the destination, the

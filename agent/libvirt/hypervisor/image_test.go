@@ -159,14 +159,6 @@ func TestOpenImageIsNotCopiedOffline(t *testing.T) {
 	}
 }
 
-func TestSynchronousMirrorNeedsSafeVersions(t *testing.T) {
-	for qemu, want := range map[uint32]bool{0: false, 7_001_000: false, 7_002_000: true, 10_000_002: true, 10_001_004: false, 10_002_002: true} {
-		if isSynchronousMirrorSafe(9_000_000, qemu) != want || isSynchronousMirrorSafe(7_010_000, qemu) {
-			t.Errorf("QEMU %d: want %t, and false with libvirt 7.10", qemu, want)
-		}
-	}
-}
-
 func TestTruncatedImageIsDamaged(t *testing.T) {
 	for script, isDamaged := range map[string]bool{
 		"true": false, "truncate -s 200K disk": true, "truncate -s -64K disk": true,

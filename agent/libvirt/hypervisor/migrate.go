@@ -233,6 +233,8 @@ func (d *dialect) migrate(c *libvirt.Connect, r MigrateRequest) (time.Duration, 
 	return time.Since(begun), err
 }
 
+// migrateFlags never asks for synchronous writes to mirrored disks. When such a mirror is aborted, QEMU frees a bitmap
+// that the guest's pending writes still use, and may crash (mirror_run in block/mirror.c).
 func (d *dialect) migrateFlags(r MigrateRequest) libvirt.DomainMigrateFlags {
 	flags := d.flags | libvirt.MIGRATE_PEER2PEER | libvirt.MIGRATE_PERSIST_DEST
 	for flag, on := range map[libvirt.DomainMigrateFlags]bool{
@@ -240,7 +242,6 @@ func (d *dialect) migrateFlags(r MigrateRequest) libvirt.DomainMigrateFlags {
 		libvirt.MIGRATE_TUNNELLED: r.Tunnelled, libvirt.MIGRATE_TLS: r.TLS, libvirt.MIGRATE_AUTO_CONVERGE: r.AutoConverge && d.tunable,
 		libvirt.MIGRATE_PARALLEL: r.Parallel > 0 && d.tunable, libvirt.MIGRATE_NON_SHARED_DISK: len(r.Disks) > 0 && !r.Incremental,
 		libvirt.MIGRATE_UNSAFE: r.VouchedImages, libvirt.MIGRATE_NON_SHARED_INC: len(r.Disks) > 0 && r.Incremental,
-		libvirt.MIGRATE_NON_SHARED_SYNCHRONOUS_WRITES: len(r.Disks) > 0 && r.SynchronousWrites && r.DiskMiBps == 0,
 	} {
 		if on {
 			flags |= flag

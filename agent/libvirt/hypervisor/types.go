@@ -15,8 +15,7 @@ type MigrateRequest struct {
 	KeepDefinition bool
 	// BandwidthMiBps limits the copy; 0 is libvirt's own limit.
 	BandwidthMiBps float64
-	// DiskMiBps is the speed to which the caller limits DisksURI; 0: it does not. It turns SynchronousWrites off,
-	// because the guest's writes would queue behind the copy.
+	// DiskMiBps is the speed to which the caller limits DisksURI; 0: it does not.
 	DiskMiBps float64
 	// TargetBlackout is the longest blackout that QEMU aims at; 0 is its default.
 	TargetBlackout time.Duration
@@ -41,8 +40,6 @@ type MigrateRequest struct {
 	DisksURI string
 	// Incremental copies only the top image of each of the Disks. The destination has their backing files.
 	Incremental bool
-	// SynchronousWrites completes each write to the Disks only when both hosts have it, so that their mirror converges.
-	SynchronousWrites bool
 	// Relocations are the paths at the destination of all files that migrate with the VM.
 	Relocations []Relocation
 	// VouchedImages lets the VM move although libvirt takes some of its images for local ones. The

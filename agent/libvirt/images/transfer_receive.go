@@ -51,9 +51,7 @@ func (r *receiver) receive(ctx context.Context) error {
 		return err
 	}
 	r.updateArrival(r.lease.Token, func(a *arrival) { a.disks = r.permitted.Disks })
-	done := request{Op: opDone, Paths: r.paths}
-	done.SynchronousWrites = r.opts.Host.HasSynchronousMirror(ctx)
-	return writeMessage(r.conn, done)
+	return writeMessage(r.conn, request{Op: opDone, Paths: r.paths})
 }
 
 func (r *receiver) receiveDisks(ctx context.Context) error {

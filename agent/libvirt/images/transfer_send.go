@@ -33,8 +33,6 @@ type Result struct {
 	Bytes       uint64
 	// SavedBytes is how many of the Bytes have not crossed the link, thanks to compression.
 	SavedBytes uint64
-	// SynchronousWrites means that both hosts support that mode of a disk mirror.
-	SynchronousWrites bool
 }
 
 // sender is the source's side of one transfer.
@@ -44,9 +42,6 @@ type sender struct {
 	dom      *platform.Domain
 	manifest manifest
 	offered  map[string]offeredFile // by path
-
-	// takesSynchronousWrites is the destination's answer.
-	takesSynchronousWrites bool
 
 	sent, total int64
 	saved       uint64
@@ -91,7 +86,6 @@ func (s *Transfers) Send(ctx context.Context, e negotiate.StartMigration, dom *p
 		err = s.withdraw(ctx, b)
 	}
 	result := Result{Relocations: listRelocations(dom.Disks, paths), Bytes: uint64(out.sent), SavedBytes: out.saved}
-	result.SynchronousWrites = out.takesSynchronousWrites && s.opts.Host.HasSynchronousMirror(ctx)
 	return result, err
 }
 
@@ -215,7 +209,6 @@ func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[strin
 		switch asked, err = readMessage[request](s.conn); {
 		case err != nil:
 		case asked.Op == opDone:
-			s.takesSynchronousWrites = asked.SynchronousWrites
 			return asked.Paths, nil
 		case requests > sampleRounds*len(s.offered)+len(s.dom.Disks):
 			err = errors.New("the destination sends too many requests")

@@ -21,7 +21,6 @@ type Host interface {
 	LookupState(ctx context.Context, id string) (platform.Domain, bool, error)
 	SetMetadata(ctx context.Context, id string, m platform.Metadata) error
 
-	HasSynchronousMirror(ctx context.Context) bool
 	FindOpenFile(dom *platform.Domain, path string) string
 	FindImageUsers(ctx context.Context, path string) ([]hypervisor.ImageUser, error)
 	CreateVolume(ctx context.Context, path string, v hypervisor.Volume) error

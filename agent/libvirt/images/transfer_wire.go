@@ -56,7 +56,7 @@ type request struct {
 	Length int64     `json:"length,omitempty"`
 	// Paths comes with opDone. It has the destination's path for each one of the source.
 	Paths map[string]string `json:"paths,omitempty"`
-	// SynchronousWrites comes with opDone if the destination accepts that mode of a disk mirror.
+	// SynchronousWrites has no effect. A destination of 0.10.0 sends it, and an unknown field is an error.
 	SynchronousWrites bool `json:"synchronous_writes,omitempty"`
 }
 

@@ -158,8 +158,7 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 			"Migrate the VM again when the others have ended", len(others)+1)
 	case isMirroring(p):
 		return fmt.Sprintf("the copy of its disks does not converge and is aborted: for %s the VM has written as fast as the network "+
-			"carries it (%s). Migrate it when it writes less, or shut it down and use --offline. With --allow-throttling and current "+
-			"versions on both hosts, its writes wait for the copy, but QEMU can crash if that copy is aborted",
+			"carries it (%s). Migrate it when it writes less, or shut it down and use --offline",
 			stalled.Round(time.Second), units.FormatCopySpeed(c.speed))
 	}
 	remedy := "--allow-throttling or a longer --max-downtime"
@@ -167,9 +166,6 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 		remedy = "a longer --max-downtime"
 	} else if r.Operator == "" {
 		remedy += ", or allow migration.auto_converge and restart the agent"
-	}
-	if hasMirror := c.mirror.highest > 0; hasMirror && !m.opts.AutoConverge && !r.Tuning.AllowThrottling {
-		remedy += ". With --allow-throttling, QEMU can crash if the copy of the disks is aborted"
 	}
 	return fmt.Sprintf("the copy does not converge and is aborted: for %s the VM has changed its memory as fast as "+
 		"the network carries it (%s). Migrate or drain with %s", stalled.Round(time.Second), units.FormatCopySpeed(c.speed), remedy)

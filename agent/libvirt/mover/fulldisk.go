@@ -82,7 +82,8 @@ func (m *Manager) checkSpace(ctx context.Context) {
 	}
 
 	for _, vm := range m.listOutgoingCopies() {
-		if err := m.abortForSpace(ctx, vm, "the source's journal cannot be written: "+shortage.Error()); err != nil {
+		abort := negotiate.Cancel{VM: vm, Reason: "the source's journal cannot be written: " + shortage.Error()}
+		if err := m.stepSource(ctx, vm, abort); err != nil {
 			m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
 		}
 	}
@@ -110,13 +111,5 @@ func (m *Manager) applyDiskFull(ctx context.Context, received negotiate.Received
 	}
 
 	reason := fmt.Sprintf("the destination's journal cannot be written: its disk is full, and `headroom health` says what to free on %s", m.nameHost(record.To))
-	return m.abortForSpace(ctx, message.VM, reason)
-}
-
-// abortForSpace lets a synchronous mirror finish, because QEMU can crash if that is aborted.
-func (m *Manager) abortForSpace(ctx context.Context, vm planner.VMID, reason string) error {
-	if _, isSynchronous := m.synchronousMirrors.Load(vm); isSynchronous {
-		return nil
-	}
-	return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: reason})
+	return m.stepSource(ctx, message.VM, negotiate.Cancel{VM: message.VM, Reason: reason})
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"headroom/agent/libvirt/hypervisor"
 	"headroom/agent/migration"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -55,19 +54,7 @@ func TestAFullDiskAbortsTheCopy(t *testing.T) {
 	}
 }
 
-func TestASynchronousMirrorFinishesOnAFullDisk(t *testing.T) {
-	scenario(t, []planner.HostID{"a", "b"}, func(b *cluster) {
-		b.route = Route{Disks: []hypervisor.CopiedDisk{{Target: "vda"}}, SynchronousWrites: true}
-		b.beginSlowCopy()
-		b.nodes["a"].journal.fillDisk()
-		b.nodes["b"].journal.fillDisk()
-		b.endSlowCopy()
-
-		b.wantOutcome(negotiate.OutcomeMoved, "b")
-	})
-}
-
-// A source of release 0.9.0 rejects the message.
+// The message may be lost, or come during the switchover.
 func TestACopyFinishesIfItsSourceIgnoresTheFullDisk(t *testing.T) {
 	scenario(t, []planner.HostID{"a", "b"}, func(b *cluster) {
 		b.drop = func(_, _ planner.HostID, m negotiate.Message) bool { return m.Kind == negotiate.DiskFull }

@@ -218,10 +218,6 @@ func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route 
 		m.memorySent.Store(e.VM, route.HasSentMemory)
 		defer m.memorySent.Delete(e.VM)
 	}
-	if len(route.Disks) > 0 && route.SynchronousWrites && e.Tuning.DiskSpeed == 0 {
-		m.synchronousMirrors.Store(e.VM, struct{}{})
-		defer m.synchronousMirrors.Delete(e.VM)
-	}
 	bandwidth := m.opts.BandwidthMiBs
 	if paced := math.Ceil(e.Tuning.LinkSpeed / (1 << 20)); paced > 0 {
 		bandwidth = min(paced, cmp.Or(bandwidth, paced))
@@ -230,7 +226,7 @@ func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route 
 		ID: string(e.VM), DestURI: route.DestURI, DataURI: route.DataURI, Tunnelled: route.Tunnelled, Compressor: route.Compressor,
 		Live: true, Paused: e.Paused, KeepDefinition: e.KeepDefinition,
 		Disks: route.Disks, DisksURI: route.DisksURI, DiskMiBps: e.Tuning.DiskSpeed / (1 << 20), VouchedImages: route.VouchedImages,
-		Incremental: route.Incremental, SynchronousWrites: route.SynchronousWrites, Relocations: route.Relocations,
+		Incremental: route.Incremental, Relocations: route.Relocations,
 		BandwidthMiBps: bandwidth, TargetBlackout: m.opts.TargetBlackout, MaxDowntime: e.Tuning.MaxDowntime,
 		TLS: m.opts.TLS, AutoConverge: m.opts.AutoConverge || e.Tuning.AllowThrottling, Parallel: m.opts.Parallel,
 		Left: func() { m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM}}) },

@@ -103,11 +103,10 @@ type Route struct {
 	// Disks and DisksURI are too.
 	Disks    []hypervisor.CopiedDisk
 	DisksURI string
-	// VouchedImages, Incremental, SynchronousWrites and Relocations are too.
-	SynchronousWrites bool
-	VouchedImages     bool
-	Incremental       bool
-	Relocations       []hypervisor.Relocation
+	// VouchedImages, Incremental and Relocations are too.
+	VouchedImages bool
+	Incremental   bool
+	Relocations   []hypervisor.Relocation
 	// BytesSent returns what has gone over the route, if it is not nil. libvirt also counts the holes of disks.
 	BytesSent func() uint64
 	// BytesSaved returns how much of that was saved by compression, if it is not nil.
@@ -148,10 +147,9 @@ type Manager struct {
 	offline sync.Map      // of noteMethod
 	stopped chan struct{} // closed when Run has stopped
 
-	copyQueue          copyQueue
-	routes             sync.Map // the *Route of each live copy that is under way, by VM
-	memorySent         sync.Map // Route.HasSentMemory of the copies under way that have one, by VM
-	synchronousMirrors sync.Map // the VMs whose writes wait for the copy of their disks
+	copyQueue  copyQueue
+	routes     sync.Map // the *Route of each live copy that is under way, by VM
+	memorySent sync.Map // Route.HasSentMemory of the copies under way that have one, by VM
 
 	// Only the goroutine of Run uses these.
 	sources     map[planner.VMID]negotiate.Source

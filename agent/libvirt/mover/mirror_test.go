@@ -36,13 +36,12 @@ func TestMirrorMustShrink(t *testing.T) {
 	}
 }
 
-func TestAdviceToThrottleStatesItsRiskWithDisks(t *testing.T) {
+func TestThrottlingIsAdvisedOnlyForMemory(t *testing.T) {
 	m := Manager{opts: Options{NoProgress: time.Second}}
-	for mirrored, want := range map[uint64]bool{0: false, 1 << 20: true} {
-		progress := copyProgress{sentAt: time.Minute, mirror: mirrorProgress{highest: mirrored}}
-		why := m.explainStall(&negotiate.SourceRecord{}, &progress, &hypervisor.JobProgress{Pass: 5}, time.Minute)
-		if !strings.Contains(why, "--allow-throttling") || strings.Contains(why, "QEMU can crash") != want {
-			t.Errorf("with %d bytes of disks: %q", mirrored, why)
+	for job, want := range map[hypervisor.JobProgress]bool{{Pass: 5}: true, {DiskRemaining: 1 << 20}: false} {
+		why := m.explainStall(&negotiate.SourceRecord{}, &copyProgress{sentAt: time.Minute}, &job, time.Minute)
+		if why == "" || strings.Contains(why, "--allow-throttling") != want {
+			t.Errorf("%+v: %q", job, why)
 		}
 	}
 }

@@ -22,20 +22,19 @@ const (
 
 // Flags of a migration, as in libvirt's virDomainMigrateFlags.
 const (
-	flagLive              = 1 << 0
-	flagPeer2Peer         = 1 << 1
-	flagTunnelled         = 1 << 2
-	flagPersistDest       = 1 << 3
-	flagUndefineSource    = 1 << 4
-	flagPaused            = 1 << 5
-	flagCopyDisks         = 1 << 6 // VIR_MIGRATE_NON_SHARED_DISK
-	flagCopyOverlays      = 1 << 7 // VIR_MIGRATE_NON_SHARED_INC
-	flagChangeProtection  = 1 << 8
-	flagUnsafe            = 1 << 9 // only the source's libvirtd acts on it
-	flagAbortOnError      = 1 << 12
-	flagAutoConverge      = 1 << 13
-	flagParallel          = 1 << 17
-	flagSynchronousWrites = 1 << 18
+	flagLive             = 1 << 0
+	flagPeer2Peer        = 1 << 1
+	flagTunnelled        = 1 << 2
+	flagPersistDest      = 1 << 3
+	flagUndefineSource   = 1 << 4
+	flagPaused           = 1 << 5
+	flagCopyDisks        = 1 << 6 // VIR_MIGRATE_NON_SHARED_DISK
+	flagCopyOverlays     = 1 << 7 // VIR_MIGRATE_NON_SHARED_INC
+	flagChangeProtection = 1 << 8
+	flagUnsafe           = 1 << 9 // only the source's libvirtd acts on it
+	flagAbortOnError     = 1 << 12
+	flagAutoConverge     = 1 << 13
+	flagParallel         = 1 << 17
 
 	allowedFlags = flagLive | flagPeer2Peer | flagPersistDest | flagUndefineSource | flagPaused | flagChangeProtection |
 		flagUnsafe | flagAbortOnError | flagAutoConverge | flagParallel
@@ -222,7 +221,7 @@ func (f *filter) checkCommon(params typedParameters, cookie []byte, flags uint32
 		allowed |= flagTunnelled
 	}
 	if len(f.disks) > 0 {
-		allowed |= flagCopyDisks | flagCopyOverlays | flagSynchronousWrites
+		allowed |= flagCopyDisks | flagCopyOverlays
 	}
 	if flags&^allowed != 0 {
 		return fmt.Errorf("it has the flags %#x", flags&^allowed)

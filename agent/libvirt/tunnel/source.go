@@ -33,8 +33,6 @@ type Source struct {
 	Transport hypervisor.Transport
 	// IsReachable reports whether the agent of a host answers. If it is nil, a route does not watch its destination.
 	IsReachable func(ctx context.Context, host mesh.HostID) bool
-	// HasSynchronousWrites means that the guest's writes wait for the destination.
-	HasSynchronousWrites bool
 	// Compression is for memory and disks; nil: they are sent as they are.
 	Compression *compression.Session
 }
@@ -203,7 +201,7 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 	}
 	noteReply := func() {
 		r.quiet.reset()
-		disk.noteReply()
+		disk.unanswered.Store(0)
 	}
 	back := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, noteReply) }
 	forth := func(to io.Writer, from io.Reader) error {

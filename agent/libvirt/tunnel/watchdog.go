@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A guest waits for the destination while its disks are mirrored synchronously, and during the switchover. The kernel
+// A guest waits for the destination during the switchover, and an abort waits for the mirror of its disks. The kernel
 // gives a dead peer a quarter of an hour, and a Linux guest gives its disk 30 seconds.
 const (
 	watchInterval = 500 * time.Millisecond
@@ -17,11 +17,6 @@ const (
 	// mirrorSilenceLimit and memorySilenceLimit are how long it may give none, with and without disks.
 	mirrorSilenceLimit = 8 * time.Second
 	memorySilenceLimit = 15 * time.Second
-	// writeStallLimit is how long a reachable destination may leave synchronous writes unanswered.
-	writeStallLimit = 15 * time.Second
-	// maxRequestBytes is the size of QEMU's 16 concurrent NBD requests if none has data. Those flush or zero a
-	// disk, which may take long.
-	maxRequestBytes = 16 * 32
 )
 
 // idleTimer counts the watchdog's ticks, so that time in which this agent did not run is not held against the destination.
@@ -34,12 +29,6 @@ func (t *idleTimer) advance() time.Duration { return time.Duration(t.ticks.Add(1
 // diskActivity follows the connection of one disk.
 type diskActivity struct {
 	unanswered atomic.Int64 // bytes that were sent since the last reply
-	stalled    idleTimer
-}
-
-func (a *diskActivity) noteReply() {
-	a.unanswered.Store(0)
-	a.stalled.reset()
 }
 
 // watchDestination ends all connections when the destination has failed. To libvirt that is the same as the death of
@@ -56,8 +45,6 @@ func (r *Route) watchDestination(silenceLimit time.Duration) {
 		switch quiet := r.quiet.advance(); {
 		case quiet >= silenceLimit:
 			r.abort(fmt.Errorf("the destination has not answered for %s: check that host and the network", silenceLimit))
-		case r.source.HasSynchronousWrites && r.advanceDisks() >= writeStallLimit:
-			r.abort(fmt.Errorf("the destination has completed no disk write for %s: check its storage", writeStallLimit))
 		case quiet%pingAfter == 0:
 			r.wg.Go(func() { r.pingDestination(silenceLimit) })
 		}
@@ -70,18 +57,6 @@ func (r *Route) pingDestination(timeout time.Duration) {
 	if r.source.IsReachable(ctx, r.to) {
 		r.quiet.reset()
 	}
-}
-
-// advanceDisks returns the longest time for which a disk has waited for the reply to a write.
-func (r *Route) advanceDisks() (longest time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for disk := range r.disks {
-		if disk.unanswered.Load() > maxRequestBytes {
-			longest = max(longest, disk.stalled.advance())
-		}
-	}
-	return longest
 }
 
 // watchDisk shows a disk to the watchdog until unwatch is called.

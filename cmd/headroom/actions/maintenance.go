@@ -80,7 +80,7 @@ var drainAction = Action{
 		{"offline", "Also move guests that are shut off"},
 		{"restart-containers", "Also move running containers, each with a restart"},
 		overcommitFlag,
-		{"allow-throttling", "Throttle busy VMs (on libvirt, an aborted disk copy can then crash QEMU)"},
+		{"allow-throttling", "Throttle busy VMs"},
 		{"force", "Fill other hosts to their limit, and suspend anti-affinity"},
 	},
 	Give: drainHost,

@@ -46,8 +46,6 @@ func newMockStorage(t *testing.T) *mockStorage {
 
 func (m *mockStorage) path(name string) string { return m.dir + "/" + name }
 
-func (*mockStorage) HasSynchronousMirror(context.Context) bool { return false }
-
 func (m *mockStorage) FindPool(_ context.Context, dir string) (hypervisor.Pool, error) {
 	if dir != m.path("pool") && dir != "default" {
 		return hypervisor.Pool{}, hypervisor.ErrNoPool
