@@ -34,7 +34,12 @@ type guestFinding struct {
 
 // identifyFinding returns the finding that a guest's claim describes. ok is false if the claim is malformed.
 func identifyFinding(guestID planner.VMID, guest string, claim guestspec.Claim) (f guestFinding, ok bool) {
-	subject := fmt.Sprintf("%q %q %q", guestID, claim.Detail, claim.Value)
+	owner := guestID
+	if isForAllGuests(finding.Kind(claim.Place)) {
+		owner = ""
+	}
+
+	subject := fmt.Sprintf("%q %q %q", owner, claim.Detail, claim.Value)
 	f = guestFinding{BaseID: newID(claim.Place, subject), GuestID: guestID, Guest: cleanText(guest), Description: cleanText(claim.Detail)}
 
 	f.ID = f.BaseID
@@ -92,7 +97,7 @@ func (r Record) Covers(f guestFinding) bool {
 	}
 
 	isUnbound := r.GuestID == "" && !r.NeedsName
-	return isUnbound || r.isFor(f.GuestID, f.Guest)
+	return isUnbound || isForAllGuests(id.Kind()) || r.isFor(f.GuestID, f.Guest)
 }
 
 // recordSet are the acceptances of one host.

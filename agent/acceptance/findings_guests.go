@@ -94,6 +94,10 @@ func (s *Service) describeGuests(domains []platform.Domain) (guests []guest) {
 			g.Claims = append(g.Claims, terraformClaim)
 		}
 
+		if dom.MirrorFault != nil {
+			g.Claims = append(g.Claims, newMirrorClaim(dom.MirrorFault))
+		}
+
 		// A driver that has yet to read a guest's settings says so as its job.
 		g.IsUnchecked = dom.Incoming || dom.NameJob() != "" && len(dom.Hardware.Claims) == 0
 		if measureJSON(g) > maxPageBytes {

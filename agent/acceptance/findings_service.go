@@ -49,11 +49,11 @@ func New(o Options) *Service {
 // ListAcceptances returns the findings that are accepted on this host.
 func (s *Service) ListAcceptances() []api.Acceptance { return s.opts.Accepted.List() }
 
-// refreshBlockers lets the operator's next command see whether a guest is still held for Terraform.
+// refreshBlockers lets the operator's next command see whether a guest is still held by this host.
 func (s *Service) refreshBlockers() {
 	running, _ := s.opts.ListRunning() // a part of the guests serves too
-	hasSign := func(dom platform.Domain) bool { return dom.Terraform.FindHoldingSign() != "" }
-	if slices.ContainsFunc(running, hasSign) {
+	mayBeHeld := func(dom platform.Domain) bool { return dom.Terraform.FindHoldingSign() != "" || dom.MirrorFault != nil }
+	if slices.ContainsFunc(running, mayBeHeld) {
 		s.opts.RefreshInventory()
 	}
 }

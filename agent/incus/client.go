@@ -50,6 +50,7 @@ type Manager struct {
 	// runDir has a folder for each VM that runs, procDir one for each process.
 	// dataDir has a link for each instance of this member.
 	runDir, procDir, dataDir string
+	qemuVersions             host.QEMUVersions
 	host                     *managed.Host
 
 	cluster  managed.Cache[cluster]

@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/managed"
 	"headroom/agent/platform"
+	"headroom/agent/safety"
 	"headroom/internal/blocker"
 )
 
@@ -35,4 +36,13 @@ func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
 		dom.Block(fmt.Sprintf("its disk %s is only on this host: a volume of a shared pool would move with it", name))
 	}
 	dom.Disks = append(dom.Disks, disk)
+}
+
+// checkMirror notes if a live copy of a VM's local disks would lose writes. Incus redirects the writes to a new overlay,
+// and then mirrors that synchronously while the guest runs (sendMigrationSnapshot in driver_qemu.go).
+func (m *Manager) checkMirror(dom *platform.Domain) {
+	if len(dom.CopiedDisks()) > 0 {
+		build := safety.ParseQEMUBuild(m.qemuVersions.Find(m.procDir, dom.PID))
+		dom.MirrorFault = safety.FindMirrorFault(build, safety.MirrorSynchronously)
+	}
 }

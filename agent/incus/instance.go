@@ -206,6 +206,7 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	m.inspectSettings(&dom, in)
 	if in.migratesLive() {
 		m.claimCPU(&dom)
+		m.checkMirror(&dom)
 		m.checkRestart(&dom, c, in) // last, so that only a VM which can then move is told to restart
 	}
 	if p := findObject(c.projects, in.Project).Config; isTrue(p["restricted"]) && p["restricted.cluster.groups"] != "" {

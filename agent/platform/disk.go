@@ -72,3 +72,11 @@ func (d *Domain) HasNetworkDisks() (some, only bool) {
 	}
 	return some, some && only
 }
+
+// MirrorFault describes a QEMU process that can lose writes when a live copy of its disks starts. It never changes.
+type MirrorFault struct {
+	// QEMU is the version of the process, with that of its package if that is known.
+	QEMU string
+	// FixedIn names the package and its first version with the fix.
+	FixedIn string
+}

@@ -97,6 +97,8 @@ type Domain struct {
 	IsUnidentified bool `json:"-"`
 	// Terraform says whether that program would replace the guest after a migration.
 	Terraform Terraform `json:"-"`
+	// MirrorFault is nil unless a live copy of the local disks could lose writes.
+	MirrorFault *MirrorFault `json:"-"`
 	// IsUnderHA is true if the manager's HA carries out its migrations.
 	IsUnderHA bool
 	// LacksFailback is true if HA has given it preferred hosts to which it is not to return by itself.

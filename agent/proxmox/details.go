@@ -51,8 +51,8 @@ type details struct {
 	// isOutdated makes Run read them again at once.
 	isOutdated bool
 	hostUse    hostUse
-	// emulation is nil unless the VM runs without KVM.
-	emulation *safety.Emulation
+	// qemuVersion is that of the process. It is empty unless it is needed and known.
+	qemuVersion string
 	// hasHistory says that the VM's history needs nothing more of Proxmox VE.
 	hasHistory bool
 	// creator is read once for each process of the guest.
@@ -95,6 +95,7 @@ type localDisk struct {
 	Size       number `json:"size"`
 	IsCD       number `json:"cdrom"`
 	IsTPMState number `json:"is_tpmstate"`
+	IsUnused   number `json:"is_unused"`
 	// MayReplicate says that a job of replication includes it, if the VM has one.
 	MayReplicate number `json:"replicate"`
 	// Snapshots has the names of those that use the disk.
@@ -128,7 +129,7 @@ func (m *Manager) onlyReads() bool {
 func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error {
 	d, err := m.fetchDetails(ctx, node, g.reference())
 	d.pid = g.PID
-	d.emulation = m.inspectEmulation(ctx, node, g.reference(), d.config)
+	m.addQEMUVersion(ctx, node, g, &d)
 	if err == nil {
 		err = m.addCreator(ctx, node, g, &d)
 	}
@@ -237,9 +238,7 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	if d.volumes.blocker != "" {
 		dom.Block(d.volumes.blocker)
 	}
-	if d.emulation != nil {
-		safety.CheckEmulation(dom, *d.emulation)
-	}
+	d.checkQEMU(dom, isReplicated)
 	dom.Networks, dom.Volumes = d.listBridges(), d.describeVolumes()
 	d.hostUse.addToDomain(dom, d.config)
 	speed, _ := strconv.ParseUint(string(d.config["migrate_speed"]), 10, 32)
@@ -407,7 +406,7 @@ func (m *Manager) chooseGuest(guests []guest) (*guest, step) {
 func (d details) maxAge() time.Duration {
 	dom := platform.Domain{}
 	switch d.addToDomain(&dom, &guest{PID: d.pid}, false); {
-	case d.problem != "" || d.isForbidden:
+	case d.problem != "" || d.isForbidden || d.needsQEMUVersion() && d.qemuVersion == "":
 		return 2 * backgroundStep
 	case !dom.IsMigratable() || slices.ContainsFunc(dom.Hardware.Claims, mayBeRefused):
 		return blockedAge

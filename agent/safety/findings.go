@@ -23,8 +23,9 @@ const (
 	HostTopology   finding.Kind = "topology"
 	// Privilege works on any host, but would let a compromised source attack the destination.
 	Privilege finding.Kind = "privilege"
-	// Terraform is the one kind that is no claim: the guest's own host holds it, so that is where it is accepted.
+	// Terraform and DiskCopy are no claims: the guest's own host holds it, so that is where they are accepted.
 	Terraform finding.Kind = "terraform"
+	DiskCopy  finding.Kind = "disk-copy"
 )
 
 const (

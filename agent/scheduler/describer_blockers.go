@@ -30,6 +30,8 @@ func (d *Describer) listBlockers(v *vms.VM) blocker.List {
 		return list
 	}
 
+	list = list.Add(acceptance.HoldForMirror(dom, d.Accepted))
+
 	if guard, _ := d.Driver.Guard(dom); guard == driver.NoGuard {
 		list = list.Add(blocker.NewNoGuard())
 	}

@@ -19,6 +19,7 @@ var expectations = map[Code]struct{ stops, lets, lasts string }{
 	Hung:          {"manual drain return follow optional", "failover", lasting},
 	HARule:        {"manual drain return follow optional", "failover", lasting},
 	Terraform:     {"manual drain follow optional", "return failover", lasting},
+	DiskCopy:      {"manual drain return follow optional", "failover", lasting},
 	Container:     {"manual drain return follow optional", "failover", lasting},
 	NoGuard:       {"drain return follow optional", "manual failover", lasting},
 	AdviseOnly:    {"manual drain return", "follow optional failover", lasting},

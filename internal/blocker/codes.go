@@ -11,6 +11,7 @@ const (
 	Hung          Code = "hung"           // QEMU does not answer, or a disk cannot be inspected
 	HARule        Code = "ha_rule"        // a rule of the platform's HA lets only HA move it
 	Terraform     Code = "terraform"      // Terraform would replace it on another host, and its owner has not consented
+	DiskCopy      Code = "disk_copy"      // its QEMU can lose writes in a live copy of its disks, and nobody has accepted that
 	Container     Code = "container"      // it would be restarted, and nobody has allowed that
 	LocalDisks    Code = "local_disks"    // its disks would be copied; Request.WithDisks allows that
 	NoGuard       Code = "no_guard"       // nothing would keep it from running on two hosts
@@ -74,6 +75,7 @@ var codeTable = map[Code]*codeRow{
 	Hung:          {stops: AnyMigration, class: classUnmovable, remedy: "check its storage; `headroom health` names one that hangs"},
 	HARule:        {stops: AnyMigration, class: classUnmovable, rank: 1},
 	Terraform:     {stops: AnyMigration &^ Return, class: classUnmovable, rank: 1},
+	DiskCopy:      {stops: AnyMigration, class: classUnmovable, rank: 1},
 	Container:     {stops: AnyMigration, class: classUnmovable, rank: 2},
 	LocalDisks:    {stops: AnyMigration | Failover, class: classLocalDisks},
 	NoGuard:       {stops: unlessManual, class: classGuard, remedy: `set migration.guard to "paused"`},

@@ -181,7 +181,7 @@ func (c *Cluster) listGuests(r *request) (any, error) {
 			continue
 		}
 		if r.FormValue("full") == "1" {
-			out = append(out, describeFully(g))
+			out = append(out, c.describeFully(g))
 		} else {
 			out = append(out, c.addMemoryUse(describeGuest(g), g))
 		}
@@ -190,7 +190,7 @@ func (c *Cluster) listGuests(r *request) (any, error) {
 }
 
 func (c *Cluster) getGuest(r *request) (any, error) {
-	out := describeFully(r.guest)
+	out := c.describeFully(r.guest)
 	out["ha"] = object{"managed": toNumber(r.guest.haState != "")}
 	return out, nil
 }

@@ -6,14 +6,18 @@ import (
 	"time"
 )
 
+// qemuVersions has the last pve-qemu-kvm of version 8, and one of version 9.
+var qemuVersions = map[int]string{8: "9.2.0", 9: "11.0.0"}
+
 // describeFully adds what vmstatus in PVE::QemuServer gets from QEMU's monitor. The figures are modelled: an idle
 // disk, and a guest with half of its memory free.
-func describeFully(g *guest) object {
+func (c *Cluster) describeFully(g *guest) object {
 	out := describeGuest(g)
 	out["qmpstatus"] = g.monitorState()
 	if g.process == nil {
 		return out
 	}
+	out["running-qemu"] = qemuVersions[c.version]
 	memory := g.memoryMiB << 20
 	balloon := object{"actual": memory, "max_mem": memory}
 	if !g.isPaused && g.config["balloon"] != 0 {

@@ -33,6 +33,7 @@ func PlayRandom(t *testing.T, seed uint64, trace io.Writer) *judge.Judge {
 		for _, g := range j.Guests {
 			p.trace("%+v", *g)
 		}
+		s.grantPoolAudit()
 		s.buildSite(j.Site)
 		p.colleague = colleague{Cluster: s.Cluster, random: rand.New(rand.NewPCG(seed, 1)), storage: j.Storage}
 		p.colleague.addShutOffGuests()

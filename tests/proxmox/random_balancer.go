@@ -81,6 +81,7 @@ func playBalancerRun(t *testing.T, seed uint64, hasAgents bool, trace io.Writer)
 	simulate(t, r.site.Nodes, func(s *simulation) {
 		r.player = player{simulation: s, random: rand.New(rand.NewPCG(seed, 2))}
 		s.agentLog = trace
+		s.grantPoolAudit()
 		s.buildSite(r.site)
 		s.change(r.configureBalancer)
 		time.Sleep(balancerSettleTime)

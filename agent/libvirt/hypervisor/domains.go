@@ -241,6 +241,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *callPool, id string, de
 	}
 	if dom.State.Live() {
 		d.checkDiskLocks(ctx, &dom)
+		d.checkMirror(&dom)
 	}
 	if dom.CPUModel == hostModel {
 		d.addHostCPU(ctx, p, &dom)

@@ -73,6 +73,7 @@ type Libvirt struct {
 	closeOnce                         sync.Once
 	wg                                sync.WaitGroup
 	pids                              qemuProcesses
+	qemuVersions                      host.QEMUVersions
 	mainLoops                         mainLoops
 	seen                              lastSeen
 	polled                            polledDomains

@@ -27,15 +27,14 @@ func (d *Libvirt) checkState(ctx context.Context, dom *platform.Domain) {
 	}
 }
 
-// inspectEmulation asks the process and its log, because QEMU may have been upgraded since the VM started. Once that log
-// is rotated, the machine type remains as a lower bound.
+// inspectEmulation needs the version of the process only if its machine type, a lower bound, is too old.
 func (d *Libvirt) inspectEmulation(dom *platform.Domain) safety.Emulation {
 	emulation := safety.Emulation{
 		QEMU:      safety.ParseMachineVersion(dom.MachineType),
 		MemoryKiB: d.pids.ReadMemoryKiB(dom.PID),
 	}
 	if emulation.LosesWrites() {
-		emulation.QEMU = safety.ParseVersion(findStartedVersion(d.o.LogDir, dom.Name))
+		emulation.QEMU = safety.ParseVersion(d.findQEMUVersion(dom))
 	}
 	return emulation
 }

@@ -107,6 +107,10 @@ func (j *Judge) CheckMigration(id int, to string) {
 	if g.IsContainer && !j.consent.RestartsContainers {
 		j.Report(UnsafePlacement, "%s with a restart that nobody allowed", what)
 	}
+	isOptional := j.activity == Balancing || j.activity == Planning
+	if _, isReplica := g.Replicas[to]; isReplica && isOptional && !g.IsContainer && j.HasFaultyMirror() {
+		j.Report(UnsafePlacement, "%s in an optional copy that can lose writes", what)
+	}
 	if j.isBackedUp(g, g.Node) && !j.isBackedUp(g, to) {
 		if j.activity != Draining && j.activity != Maintaining {
 			j.Report(BackupLost, "%s, where no job backs it up", what)

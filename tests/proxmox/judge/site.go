@@ -133,3 +133,6 @@ func (ha HA) listPreferred(nodes []string) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return ha.Priorities[node] < highest })
 }
+
+// HasFaultyMirror reports whether the live copy of a replicated disk can lose writes.
+func (s *Site) HasFaultyMirror() bool { return s.Version == 8 && s.Storage == ZFS }

@@ -1,0 +1,53 @@
+package acceptance
+
+import (
+	"fmt"
+
+	"headroom/agent/platform"
+	"headroom/agent/safety"
+	"headroom/internal/blocker"
+	"headroom/internal/finding"
+	"headroom/internal/guestspec"
+	"headroom/internal/shell"
+	"headroom/planner"
+)
+
+// newMirrorClaim is the same for all guests of one build of QEMU.
+func newMirrorClaim(fault *platform.MirrorFault) guestspec.Claim {
+	description := fmt.Sprintf("QEMU %s can lose writes in a live copy of local disks", fault.QEMU)
+	return safety.NewFinding(safety.DiskCopy, description, "")
+}
+
+// isForAllGuests reports whether one acceptance covers a kind of finding in every guest.
+func isForAllGuests(kind finding.Kind) bool { return kind == safety.DiskCopy }
+
+// isAcceptedAtSource reports whether the guest's own host holds it for a claim, so that no other needs an acceptance.
+func isAcceptedAtSource(claim guestspec.Claim) bool {
+	return claim == terraformClaim || finding.Kind(claim.Place) == safety.DiskCopy
+}
+
+// HoldForMirror returns the blocker of a VM whose QEMU would lose writes in a live copy of its disks. For any other
+// guest it returns the zero value, which a list ignores. acceptances is nil in an assessment.
+//
+// An acceptance is the consent to a drain, and may knowingly risk a loss. So optional migrations stay on hold.
+func HoldForMirror(dom *platform.Domain, acceptances *Findings) blocker.Blocker {
+	if dom.MirrorFault == nil {
+		return blocker.Blocker{}
+	}
+
+	claim := newMirrorClaim(dom.MirrorFault)
+	found, _ := identifyFinding(planner.VMID(dom.ID), dom.Name, claim) // the claim is well-formed
+
+	if _, isAccepted := acceptances.Records().Find(found); isAccepted {
+		return blocker.Newf(blocker.Held, "its use of QEMU %s, whose disk copies can lose writes", dom.MirrorFault.QEMU)
+	}
+
+	remedy := "shut it down and use --offline, or restart it with " + dom.MirrorFault.FixedIn
+	if acceptances != nil {
+		const consent = "; if this version has the fix or you accept that risk for all its VMs, run `headroom accept %s %s`"
+
+		remedy += fmt.Sprintf(consent, shell.QuoteGuest(found.Guest, found.GuestID), found.ID)
+	}
+
+	return blocker.New(blocker.DiskCopy, "its "+claim.Detail).WithRemedy(remedy)
+}
