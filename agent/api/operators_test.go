@@ -13,7 +13,7 @@ import (
 // TestOperatorsReachEveryCommand tries each documented route that changes something. Whoever adds one must
 // open it to operators and have it audited, or name it here.
 func TestOperatorsReachEveryCommand(t *testing.T) {
-	onlyLocal := []string{"POST /v1/incoming", "POST /v1/farewell"}
+	onlyLocal := []string{"POST /v1/incoming", "POST /v1/starting", "POST /v1/farewell"}
 	parameter := regexp.MustCompile(`{\w+}`)
 	for path, item := range loadDoc(t).Paths.Map() {
 		for method := range item.Operations() {

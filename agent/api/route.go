@@ -51,7 +51,7 @@ func listRoutes() []route {
 		statusRoutes, vmRoutes, clusterRoutes, overviewRoutes, reportRoutes, historyRoutes, incidentRoutes, loadRoutes, sizeRoutes,
 		auditRoutes, decisionRoutes, planRoutes,
 		commandRoutes, maintenanceRoutes, healthRoutes, silenceRoutes, modeRoutes, rollingRoutes, cordonRoutes, capacityRoutes,
-		powerRoutes, migrationRoutes, cancelRoutes, deletionRoutes, ruleRoutes, imageRoutes, eventRoutes, notificationRoutes,
+		powerRoutes, migrationRoutes, startRoutes, cancelRoutes, deletionRoutes, ruleRoutes, imageRoutes, eventRoutes, notificationRoutes,
 		acceptanceRoutes, failureRoutes, vmidRoutes, serverRoutes,
 	)
 }

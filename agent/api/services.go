@@ -120,6 +120,7 @@ type MigrationService interface {
 	Override(ctx context.Context, vm string, r OverrideRequest) error
 	// Incoming answers libvirt's hook. Libvirt waits for the answer, so the service must not call libvirt.
 	Incoming(ctx context.Context, r IncomingRequest) (IncomingReply, error)
+	CheckStart(ctx context.Context, r StartRequest) (StartReply, error)
 
 	Images() []Image
 	// DeleteImage deletes an image that was left behind.

@@ -31,6 +31,7 @@ type Features struct {
 	Images        ImageCleaner
 	Prerequisites MigrationChecker
 	Switchovers   SwitchoverWatcher
+	Starts        StartGuard
 	// CounterPoller decides from the VMs' activity whose counters Driver.ReadCounters reads anew.
 	CounterPoller *platform.CounterPoller
 }
@@ -40,6 +41,12 @@ type SwitchoverWatcher interface {
 	// IsSwitchoverStalled reports whether a migration from or to this host seems to wait for the flush of its disks.
 	// The end of its connection could then leave the VM paused for good.
 	IsSwitchoverStalled(ctx context.Context) bool
+}
+
+// StartGuard keeps a VM from becoming the second writer of a disk.
+type StartGuard interface {
+	// FindDiskWriter asks the other hosts about the disks in a definition. It returns nil unless one has proven to use any.
+	FindDiskWriter(ctx context.Context, definition string) (*api.DiskWriter, error)
 }
 
 // Evacuator describes an HA manager with a maintenance mode.

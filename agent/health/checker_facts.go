@@ -60,6 +60,7 @@ func (c *Checker) DescribeHost() HostFacts {
 	for i := range now.VMs[:min(len(now.VMs), maxVMs)] {
 		if vm := &now.VMs[i].Domain; vm.State == platform.Running && !vm.Incoming && !slices.Contains(moving, vm.ID) {
 			facts.RunningVMs[vm.ID] = packing.CutText(vm.Name, maxReportedVMName)
+			facts.addWrittenDisks(vm)
 		}
 	}
 

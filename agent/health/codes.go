@@ -15,6 +15,7 @@ type Code string
 const (
 	Alarm               Code = "alarm"
 	VMRunsTwice         Code = "vm_runs_twice"
+	DiskWrittenTwice    Code = "disk_written_twice"
 	MigrationStuck      Code = "migration_stuck"
 	HostUnreachable     Code = "host_unreachable"
 	HostNotWaking       Code = "host_not_waking"
@@ -96,6 +97,8 @@ var kinds = map[Code]kind{
 		remedy: "do what the alarm says, then run `headroom health --acknowledge --subject {subject}` on {host}"},
 	VMRunsTwice: {severity: api.SeverityCritical, beginDelay: 2, endDelay: 1,
 		remedy: "power off all but one copy at once, then check its file systems; if they are different VMs, give one a new UUID"},
+	DiskWrittenTwice: {severity: api.SeverityCritical, beginDelay: 2, endDelay: 1,
+		remedy: "power off one of them at once, then check the disk's file systems; if they are meant to share it, mark it <shareable/>"},
 	MigrationStuck: {severity: api.SeverityCritical, beginDelay: 2,
 		remedy: "run `headroom orphans` on {host}, and follow its advice"},
 	HostUnreachable: {severity: api.SeverityCritical, beginDelay: 4, endDelay: 1, window: 10,

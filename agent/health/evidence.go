@@ -65,6 +65,8 @@ func (s *clusterSurvey) isWitness(a *answer, p *Problem) bool {
 	case VMRunsTwice:
 		_, runsVM := a.RunningVMs[p.Subject]
 		return runsVM
+	case DiskWrittenTwice:
+		return a.writesTo(p.Subject)
 	case SettingsDiffer:
 		return a == &s.answers[0] || a.Settings[p.Subject] != s.answers[0].Settings[p.Subject]
 	case ConnectionFailed:

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/ceph"
 	"headroom/agent/cluster"
+	"headroom/agent/platform"
 	"headroom/internal/ha"
 	"headroom/mesh"
 	"headroom/planner"
@@ -43,6 +44,9 @@ type HostFacts struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// RunningVMs has the names, by UUID, of the VMs that run and are not migrating.
 	RunningVMs map[string]string `json:"running_vms,omitempty"`
+	// WrittenDisks has the disks on shared storage of those VMs, by UUID.
+	WrittenDisks     map[string][]platform.WrittenDisk `json:"written_disks,omitempty"`
+	writtenDiskCount int
 	// UnprotectedVMs counts those that would fit on no other host, although nothing ties them to this one.
 	UnprotectedVMs int `json:"unprotected_vms,omitempty"`
 	// FitsAtMeasuredUse is true if these lack capacity only at their full size.

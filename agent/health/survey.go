@@ -33,7 +33,7 @@ func listSorted(list []string) string { return names.ListFew(slices.Sorted(slice
 
 func (s *clusterSurvey) findProblems() []Problem {
 	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
-		s.findDuplicateVMs(), s.findDegradedCeph(), s.findLostFailover(), s.findLostZoneFailover(), s.findUnsafeRecovery(),
+		s.findDuplicateVMs(), s.findSecondWriters(), s.findDegradedCeph(), s.findLostFailover(), s.findLostZoneFailover(), s.findUnsafeRecovery(),
 		s.findShortRunway(),
 		s.findNeededVoters(), s.findUnknownRunway(), s.findStorageProblems(), s.findLateHosts(), s.findOldAgents())
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/libvirt/compression"
 	"headroom/agent/libvirt/hypervisor"
@@ -22,6 +23,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/agent/storage"
+	"headroom/agent/work"
 	"headroom/internal/guestspec"
 	"headroom/internal/redact"
 	"headroom/planner"
@@ -90,7 +92,8 @@ type Driver struct {
 	cleanup   *images.Cleaner
 	deletions deletionRequests
 	// decided wakes settleStorage.
-	decided chan struct{}
+	decided        chan struct{}
+	writerRequests work.Semaphore
 
 	definitions atomic.Pointer[definitions]
 	counters    platform.CounterPoller
@@ -108,12 +111,14 @@ func Open(o Options, a driver.Agent) (*Driver, error) {
 	}
 
 	d := &Driver{hv: o.Hypervisor, agent: a, simulation: o.Simulation, tunnel: o.Tunnel, decided: make(chan struct{}, 1), deaths: deaths}
+	d.writerRequests = make(work.Semaphore, maxWriterRequests)
 	d.deletions.vms = map[planner.VMID]bool{}
 	if a.Mesh != nil && o.Tunnel != nil && a.Config().Migration.Compression {
 		d.compression = compression.Open(a.Mesh, a.SpareCores)
 	}
 	err = d.openStorage(o.Files)
 	d.Manager = mover.New(d.managerOptions())
+	cluster.Handle(a.Mesh, methodDiskWriters, d.answerDiskWriters)
 	if a.Cluster != nil {
 		a.Cluster.SetAttemptFinder(d.findLastAttempt)
 	}
@@ -163,6 +168,7 @@ func (d *Driver) Features() driver.Features {
 		Files:         d,
 		Prerequisites: d,
 		Switchovers:   d,
+		Starts:        d,
 		CounterPoller: &d.counters,
 	}
 	if d.cleanup != nil {

@@ -153,16 +153,22 @@ func replaceFile(path, text string) error {
 	return fileio.WriteFile(path, []byte(text), fileio.WriteOptions{Mode: 0o755, TempFolder: filepath.Dir(filepath.Dir(path))})
 }
 
-// hookScript returns the text of the hook. The script itself allows every operation but
-// incoming migrations, so that VMs run on if headroom's program is missing or broken. If it
-// is missing, only VMs with a lease are refused.
+// hookScript returns the text of the hook. VMs must start even if headroom's program is missing, broken or hangs, so
+// only its explicit refusal fails a start. If it is missing, only incoming VMs with a lease are refused.
 func (p HookInstaller) hookScript() string {
 	return fmt.Sprintf(`#!/bin/sh
 %s
-# It asks headroom's agent whether a VM may migrate to this host, and allows everything
-# else. Remove it with: headroom hook remove
+# It asks headroom's agent whether a VM may start on this host or migrate to it, and allows
+# everything else. Remove it with: headroom hook remove
+headroom=%[2]s
+if [ "$2 $3" = "prepare begin" ]; then
+	answer=$(timeout -s KILL %[5]g "$headroom" --socket %[3]s hook run -- "$@" 2>/dev/null)
+	case $answer in "%[6]s "*)
+		printf '%%s\n' "$answer" >&2
+		exit 1
+	esac
+fi
 [ "$2 $3" = "migrate begin" ] || exit 0
-headroom=%s
 if [ ! -x "$headroom" ]; then
 	if grep -q ' lease="[^"]'; then
 		echo "headroom migrates $1, but $headroom is missing: install it, or remove $0" >&2
@@ -170,6 +176,6 @@ if [ ! -x "$headroom" ]; then
 	fi
 	exit 0
 fi
-exec "$headroom" --socket %s hook run --manual-migrations=%s -- "$@"
-`, marker, shell.Enclose(p.Program), shell.Enclose(p.Socket), p.Manual)
+exec "$headroom" --socket %[3]s hook run --manual-migrations=%[4]s -- "$@"
+`, marker, shell.Enclose(p.Program), shell.Enclose(p.Socket), p.Manual, hookTimeout.Seconds(), startRefusal)
 }

@@ -75,7 +75,9 @@ type Domain struct {
 	MachineType string
 	Hardware    Hardware
 	Disks       []Disk
-	Networks    []string // libvirt networks and bridges that it is connected to
+	// WrittenDisks are only set for a running VM of libvirt.
+	WrittenDisks []WrittenDisk `json:"-"`
+	Networks     []string      // libvirt networks and bridges that it is connected to
 	// MemoryBindings bind the VM's memory to NUMA nodes of the host, and PinnedCPUs are
 	// the host's CPUs to which threads of the VM are pinned.
 	MemoryBindings []Binding

@@ -131,3 +131,14 @@ func (s *Source) findOrphan(name string) string {
 	}
 	return s.resolveVM(name)
 }
+
+// CheckStart answers libvirt's hook: does a VM on another host write to a disk of this VM?
+func (s *Source) CheckStart(ctx context.Context, r api.StartRequest) (api.StartReply, error) {
+	if s.opts.Features.Starts == nil {
+		return api.StartReply{}, nil
+	}
+
+	writer, err := s.opts.Features.Starts.FindDiskWriter(ctx, r.Definition)
+
+	return api.StartReply{Writer: writer}, err
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"text/tabwriter"
 
@@ -26,10 +27,12 @@ type hookCmd struct {
 func (c *hookCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hook",
-		Short: "Install the libvirt hook that checks incoming VMs",
-		Long: `Install the libvirt hook that checks incoming VMs. libvirt runs its hooks for every
-operation on a VM. The hook of headroom looks at incoming migrations only and allows
-everything else.
+		Short: "Install the libvirt hook that checks incoming and starting VMs",
+		Long: `Install the libvirt hook that checks incoming and starting VMs. It allows every other
+operation on a VM.
+
+It refuses to start a VM while a VM on another host has one of its disks open. Any error,
+or no answer within two seconds, allows the start.
 
 If headroom moves the VM, the hook refuses it unless this host's agent has granted a
 lease. libvirt then cancels the migration, and the VM keeps running on its host. If
@@ -48,15 +51,24 @@ install changes nothing and prints what to add to it.`,
 		Short:  "Answer libvirt; the installed hook calls this with the VM's XML on standard input",
 		Args:   cobra.ArbitraryArgs, // a new libvirt may pass more
 		Hidden: true,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return libvirt.CheckHook(cmd.Context(), args, cmd.InOrStdin(), c.useClient(), libvirt.ManualPolicy(c.manualMigrations))
-		},
+		RunE:   c.answerLibvirt,
 	}
 	run.Flags().StringVar(&c.manualMigrations, "manual-migrations", string(libvirt.ManualAllow),
 		"what to do with a VM without a lease while the agent is down: allow or refuse")
 	run.Flags().SetInterspersed(false)
 	cmd.AddCommand(install, remove, status, run)
 	return cmd
+}
+
+func (c *hookCmd) answerLibvirt(cmd *cobra.Command, args []string) error {
+	if !libvirt.IsStart(args) {
+		return libvirt.CheckHook(cmd.Context(), args, cmd.InOrStdin(), c.useClient(), libvirt.ManualPolicy(c.manualMigrations))
+	}
+
+	refusal := libvirt.CheckStart(cmd.Context(), args[0], cmd.InOrStdin(), c.useClient(), filepath.Dir(c.socket))
+	_, err := fmt.Fprint(c.out, refusal)
+
+	return err
 }
 
 func (c *hookCmd) newSubcommand(use, short string, fn func() error) *cobra.Command {

@@ -31,7 +31,8 @@ type definitions struct {
 	saved       *platform.Domain // nil if none is sent
 	states      []savedState
 
-	networkDisks []networkDisk
+	networkDisks   []networkDisk
+	writtenSources []writtenSource
 }
 
 // inspectDefinitions checks the definitions of a VM as libvirt would send them. saved may be "".
@@ -185,6 +186,7 @@ func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *platform.Domain, live 
 		entry.blocker = err.Error()
 	}
 	entry.cpu = readCPURequest(expanded, live, saved)
+	entry.writtenSources = listWrittenSources(expanded)
 	entry.networkDisks = listNetworkDisks(live, saved)
 	if err := d.inspectSnapshots(x, dom.Name, &entry.definitions); err != nil {
 		return definitions{}, err

@@ -64,6 +64,7 @@ func (d *Libvirt) listDomains(ctx context.Context) ([]domainRef, error) {
 
 	d.definitions.keepOnly(all)
 	d.seen.keepOnly(all)
+	d.opened.keepOnly(all)
 	return all, nil
 }
 
@@ -242,6 +243,9 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *callPool, id string, de
 	if dom.State.Live() {
 		d.checkDiskLocks(ctx, &dom)
 		d.checkMirror(&dom)
+		d.addWrittenDisks(ctx, &dom, found.definitions.writtenSources)
+	} else {
+		d.opened.remember(&dom, nil)
 	}
 	if dom.CPUModel == hostModel {
 		d.addHostCPU(ctx, p, &dom)

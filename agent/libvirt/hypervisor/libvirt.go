@@ -84,6 +84,7 @@ type Libvirt struct {
 	finder                            diskIdentifier
 	locator                           host.DiskLocator
 	definitions                       definitionCache
+	opened                            openedDisks
 	cpus                              cpuCache
 	networkDisks                      *networkDiskChecker
 	cephMonitors                      ceph.KnownMonitors
