@@ -25,11 +25,6 @@ const (
 	maxWriterName     = 100 // bytes
 )
 
-// diskIdentifier is the part of hypervisor.Libvirt that a simulated host lacks.
-type diskIdentifier interface {
-	IdentifyWrittenDisks(ctx context.Context, definition string) (string, []platform.WrittenDisk, error)
-}
-
 // writersRequest has the disks of a VM that is about to start on the asking host.
 type writersRequest struct {
 	VM    planner.VMID           `json:"vm"`
@@ -45,15 +40,14 @@ type writersAnswer struct {
 
 // FindDiskWriter implements driver.StartGuard. It must not call this host's libvirt, which waits for the answer.
 func (d *Driver) FindDiskWriter(ctx context.Context, definition string) (*api.DiskWriter, error) {
-	identifier, isReal := d.hv.(diskIdentifier)
-	if !isReal || d.agent.Mesh == nil {
+	if d.agent.Mesh == nil {
 		return nil, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, writersTimeout)
 	defer cancel()
 
-	id, disks, err := identifier.IdentifyWrittenDisks(ctx, definition)
+	id, disks, err := d.hv.IdentifyWrittenDisks(ctx, definition)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}

@@ -58,6 +58,7 @@ type Hypervisor interface {
 	images.Pools
 	CompareHardware(ctx context.Context, machine string, h platform.Hardware) []string
 	CheckAccess(ctx context.Context, claims []guestspec.Claim, depth safety.Depth) safety.Verdict
+	IdentifyWrittenDisks(ctx context.Context, definition string) (string, []platform.WrittenDisk, error)
 	HasDisk(ctx context.Context, disk platform.Disk) bool
 	FindImageUsers(ctx context.Context, path string) ([]hypervisor.ImageUser, error)
 }

@@ -30,5 +30,10 @@ func (d *Driver) MeasureFile(context.Context, string) (hypervisor.FileSizes, err
 // CompareDisks finds nothing: all simulated hosts have the same shared storage.
 func (d *Driver) CompareDisks(context.Context, []platform.Disk) []string { return nil }
 
+// IdentifyWrittenDisks finds nothing: no hook asks before a simulated VM starts.
+func (d *Driver) IdentifyWrittenDisks(context.Context, string) (string, []platform.WrittenDisk, error) {
+	return "", nil, nil
+}
+
 // CompareHardware finds nothing: all simulated hosts are the same.
 func (d *Driver) CompareHardware(context.Context, string, platform.Hardware) []string { return nil }

@@ -35,7 +35,7 @@ type installCmd struct {
 
 const installLong = `Install the Debian package on hosts, join them to a cluster, and issue your operator
 certificate. ` + install.TokenHelp + ` New hosts start
-in mode advise, and migrate nothing. For a new cluster of libvirt or Incus, the command asks
+in mode advise, and migrate nothing. Where Terraform leaves no sign on guests, the command asks
 for the statement of "headroom accept --unmarked". --yes does not make it.
 
 The command inspects all hosts, shows what it will change, and asks first. Repeat it after a

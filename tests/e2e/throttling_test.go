@@ -8,6 +8,15 @@ import (
 
 var copies = flag.Int("copies", 1, "how often to repeat each disk copy of a guest that writes all the time")
 
+// cancelLateInTheCopy waits for the copy of the memory, unless the guest's writes keep that from beginning.
+const cancelLateInTheCopy = `await 'migrate app h1 --allow-throttling'
+	for try in $(seq 30); do
+		virsh domjobinfo app | grep 'Memory processed.*MiB' && break
+		sleep 0.2
+	done
+	headroom migrate app --cancel
+`
+
 // QEMU can crash when a synchronous mirror is aborted, most often while the memory is being copied.
 //
 //ci:disks
@@ -20,10 +29,7 @@ func TestCancelledThrottledCopyKeepsTheVMRunning(t *testing.T) {
 	s.startWriter("type='qcow2'")
 
 	for round := range *copies {
-		s.mustRun(0, `await 'migrate app h1 --allow-throttling'
-			await 'virsh domjobinfo app | grep "Memory processed.*MiB"'
-			headroom migrate app --cancel
-			`+awaitEnd)
+		t.Log(s.mustRun(0, cancelLateInTheCopy+awaitEnd))
 
 		state := s.mustRun(0, "virsh domstate app --reason")
 		if !strings.HasPrefix(state, "running") {

@@ -8,7 +8,7 @@ import (
 	"headroom/mesh/authority"
 )
 
-const unmarkedQuestion = "Terraform and Ansible leave no sign on the guests of libvirt and Incus, and their next run can\n" +
+const unmarkedQuestion = "Terraform and Ansible leave no sign on the guests of this platform, and their next run can\n" +
 	"recreate a migrated guest. No guest migrates until you confirm this:\n" +
 	"Does neither tool manage a guest here, or are those guests prepared as\n" + api.Guide + " says?"
 
