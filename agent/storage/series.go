@@ -32,8 +32,11 @@ func (s *series) firstPeriod() period { return s.Last + 1 - period(len(s.Ranges)
 // addLevel repeats the last period across a gap, so what has changed meanwhile is a single jump.
 func (s *series) addLevel(now period, bytes int64) {
 	level := bytes / bytesPerKiB
-	if len(s.Ranges) == 0 || now < s.firstPeriod() || now-s.Last > keptPeriods {
+	if len(s.Ranges) == 0 {
 		*s = series{Last: now, Ranges: [][2]int64{{level, level}}}
+	}
+	if now < s.firstPeriod() || now-s.Last > keptPeriods { // the clock has jumped, and may jump back
+		s.Last = now
 	}
 	for ; s.Last < now-1; s.Last++ {
 		s.Ranges = append(s.Ranges, s.Ranges[len(s.Ranges)-1])
