@@ -96,6 +96,7 @@ unit: ## run all tests outside the lab, also with the race detector
 lint: ## check format, go vet, the layout of new files, staticcheck, go.mod and known vulnerabilities
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "run make fmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
+	$(GO) vet -tags=libvirt_dlopen,replies $$(git grep -l "^//go:build replies" -- "*.go" | xargs dirname | sort -u | sed "s,^,./,")
 	.ci/style
 	$(GO) tool staticcheck ./...
 	$(GO) mod tidy -diff
