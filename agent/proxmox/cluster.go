@@ -154,7 +154,11 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 		o, _ := m.readOptions(ctx, &c) // HostInfo reports the error, and nothing is planned then
 		c.hasBalancer = o.isRebalancing()
 
+		// pvedaemon keeps the cluster's status until the members change, which they do not after `pvecm expected`.
 		c.ha, err = m.readHA(ctx)
+		if c.name != "" && c.ha.quorate != nil {
+			c.hasQuorum = *c.ha.quorate != 0
+		}
 		return c, err
 	})
 }

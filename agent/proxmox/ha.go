@@ -24,6 +24,8 @@ import (
 
 // highAvailability is the state and the rules of HA.
 type highAvailability struct {
+	// quorate is nil if the status does not say whether this node has the quorum.
+	quorate *strictNumber
 	// closed has the nodes to which HA sends nothing, with their mode, such as "maintenance".
 	closed map[string]string
 	// hasMaster says that a node takes up HA's requests. isDisarmed says that HA moves nothing for now.
@@ -58,6 +60,7 @@ type service struct {
 	Armed    string        `json:"armed-state"`
 	Group    word          `json:"group"`
 	Failback *strictNumber `json:"failback"`
+	Quorate  *strictNumber `json:"quorate"`
 
 	AutoRebalance *number `json:"auto-rebalance"`
 }
@@ -247,6 +250,8 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 				ha.closed[string(s.Node)] = mode[1]
 				m.closedAt.Store(string(s.Node), time.Now())
 			}
+		case s.Type == "quorum":
+			ha.quorate = s.Quorate
 		case s.Type == "master":
 			ha.hasMaster = strings.Contains(s.Status, "(active,")
 		case s.Type == "fencing":

@@ -78,7 +78,8 @@ func (c *Cluster) listResources(r *request) (any, error) {
 		o := describe(g)
 		delete(o, "pid")
 		delete(o, "cpus")
-		maps.Copy(o, object{"id": fmt.Sprint(g.kind(), "/", g.vmid), "type": g.kind(), "node": g.node, "template": 0, "maxcpu": g.cores})
+		maps.Copy(o, object{"id": fmt.Sprint(g.kind(), "/", g.vmid), "type": g.kind(), "node": g.node, "maxcpu": g.cores})
+		o["template"] = toNumber(g.config["template"] == 1)
 		if g.isPaused {
 			o["status"] = g.monitorState()
 		}

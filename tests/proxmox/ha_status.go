@@ -16,7 +16,7 @@ func (c *Cluster) listServices() []*guest {
 
 func (c *Cluster) getHAStatus(r *request) (any, error) {
 	now := time.Now().Format(time.ANSIC)
-	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum())}
+	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.isQuorate(r.local))}
 	if !c.hasQuorum() {
 		quorum["status"] = fmt.Sprintf("No quorum on node '%s'!", r.local)
 	}

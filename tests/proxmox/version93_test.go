@@ -1,0 +1,109 @@
+package proxmox
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/tests/proxmox/judge"
+)
+
+// editReplies passes the body of each reply through edit, for the agents that start from now on.
+func (s *simulation) editReplies(edit func(path string, body []byte) []byte) {
+	s.wrapAPI = func(_ string, direct http.RoundTripper) http.RoundTripper {
+		return transportFunc(func(r *http.Request) (*http.Response, error) {
+			reply, err := direct.RoundTrip(r)
+			if err != nil {
+				return nil, err
+			}
+
+			body, err := io.ReadAll(reply.Body)
+			reply.Body = io.NopCloser(bytes.NewReader(edit(r.URL.Path, body)))
+			reply.ContentLength = -1
+
+			return reply, err
+		})
+	}
+}
+
+// Version 9.3 writes an identity into each container that is created or changed.
+func TestContainerWithAnIdentityDrainsAndRestarts(t *testing.T) {
+	addIdentity := func(s *simulation) {
+		s.containers[103].config["meta"] = "ctime=1799458380,rtime=1799458380783,uid=d22c6ndv5woev4fsbp42"
+	}
+
+	playSmallSite(t, judge.Ceph, addIdentity, func(s *simulation) {
+		plan := must(s.clientOf("h0").PreviewDrain(s.ctx, api.DrainRequest{RestartContainers: true}))
+		if !slices.ContainsFunc(plan.Moves, func(m api.DrainMove) bool { return m.Name == "dns" && m.To != "" }) {
+			t.Errorf("the drain leaves dns: %+v", plan.Moves)
+		}
+
+		s.cutPower("h0")
+		time.Sleep(3 * time.Minute)
+
+		restarts := s.statePoweredOff(api.PowerOffStatement{})
+		if !strings.Contains(strings.Join(restarts.Commands, "\n"), "restart_guest lxc 103") {
+			t.Errorf("dns gets no command: %+v", restarts.Failure.Guests)
+		}
+	})
+}
+
+func TestFullStorageForVMDisksOnlyIsReported(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.editReplies(func(_ string, body []byte) []byte {
+			return bytes.ReplaceAll(body, []byte(`"iso,images"`), []byte(`"iso,vm-vol"`))
+		})
+		s.change(func() { s.freeSpace = storageSize / 100 })
+		s.startVMsWith(object{"scsi0": "nas:100/vm-100-disk-0.qcow2,size=1G"})
+		time.Sleep(20 * time.Minute)
+
+		s.expectProblem("shared_storage_space_low", true)
+	})
+}
+
+// After five minutes, the API no longer says that a guest of an offline node is a template.
+func TestTemplateOfAFailedNodeIsNotDown(t *testing.T) {
+	makeTemplate := func(s *simulation) { s.guests[104].config["template"] = 1 }
+
+	playSmallSite(t, judge.Ceph, makeTemplate, func(s *simulation) {
+		s.cutPower("h0")
+		time.Sleep(8 * time.Minute)
+
+		for _, g := range must(s.clientOf("h1").Health(s.ctx)).Failures[0].Guests {
+			if g.Reference == "104" {
+				t.Errorf("the template is listed as %s", g.State)
+			}
+		}
+	})
+}
+
+// After `pvecm expected`, pvedaemon keeps "quorate": 0 in the cluster's status.
+func TestRestartCommandsFollowTheReturnOfTheQuorum(t *testing.T) {
+	var isStale atomic.Bool
+
+	keepOldStatus := func(s *simulation) {
+		s.editReplies(func(path string, body []byte) []byte {
+			if isStale.Load() && strings.HasSuffix(path, "/cluster/status") {
+				return bytes.ReplaceAll(body, []byte(`"quorate":1`), []byte(`"quorate":0`))
+			}
+
+			return body
+		})
+	}
+
+	playSmallSite(t, judge.Ceph, keepOldStatus, func(s *simulation) {
+		s.cutPower("h0")
+		isStale.Store(true)
+		time.Sleep(4 * time.Minute)
+
+		if plan := s.statePoweredOff(api.PowerOffStatement{}); len(plan.Commands) == 0 {
+			t.Errorf("the cluster has its quorum, but: %q", plan.Notes)
+		}
+	})
+}
