@@ -154,7 +154,7 @@ func (l *listing) judgeOnHost(c *candidate, reply *cluster.Reply[permissions]) a
 		l.isUsed[storedKey{reply.Host.ID, record.Finding}] = true
 	case reply.Answer.isPermitted[c.claim]:
 		state.State = api.FindingPermitted
-	case isAcceptedAtSource(c.claim) && reply.Host.Name != c.host:
+	case c.claim == terraformClaim && reply.Host.Name != c.host: // only its own host holds the guest
 		state.State = api.FindingPermitted
 	}
 	return state

@@ -21,11 +21,6 @@ func newMirrorClaim(fault *platform.MirrorFault) guestspec.Claim {
 // isForAllGuests reports whether one acceptance covers a kind of finding in every guest.
 func isForAllGuests(kind finding.Kind) bool { return kind == safety.DiskCopy }
 
-// isAcceptedAtSource reports whether the guest's own host holds it for a claim, so that no other needs an acceptance.
-func isAcceptedAtSource(claim guestspec.Claim) bool {
-	return claim == terraformClaim || finding.Kind(claim.Place) == safety.DiskCopy
-}
-
 // HoldForMirror returns the blocker of a VM whose QEMU would lose writes in a live copy of its disks. For any other
 // guest it returns the zero value, which a list ignores. acceptances is nil in an assessment.
 //
@@ -42,11 +37,20 @@ func HoldForMirror(dom *platform.Domain, acceptances *Findings) blocker.Blocker 
 		return blocker.Newf(blocker.Held, "its use of QEMU %s, whose disk copies can lose writes", dom.MirrorFault.QEMU)
 	}
 
-	remedy := "shut it down and use --offline, or restart it with " + dom.MirrorFault.FixedIn
-	if acceptances != nil {
-		const consent = "; if this version has the fix or you accept that risk for all its VMs, run `headroom accept %s %s`"
+	flags := "--offline"
+	if dom.Blockers.Has(blocker.LocalDisks) {
+		flags += " --with-disks"
+	}
 
-		remedy += fmt.Sprintf(consent, shell.QuoteGuest(found.Guest, found.GuestID), found.ID)
+	remedy := fmt.Sprintf(
+		"shut it down and use %s, or restart it with %s or a later fixed version",
+		flags,
+		dom.MirrorFault.FixedIn,
+	)
+	if acceptances != nil {
+		const consent = "; if this version has the fix or you accept that risk for all its VMs, run `headroom accept %s %s` on %s"
+
+		remedy += fmt.Sprintf(consent, shell.QuoteGuest(found.Guest, found.GuestID), found.ID, acceptances.host)
 	}
 
 	return blocker.New(blocker.DiskCopy, "its "+claim.Detail).WithRemedy(remedy)

@@ -56,7 +56,7 @@ func (d *details) checkQEMU(dom *platform.Domain, isReplicated bool) {
 	fault := safety.FindMirrorFault(build, d.check.classifyMirror(isReplicated))
 
 	if fault != nil && build.Release != firstSafeMirror {
-		fault.FixedIn = "pve-qemu-kvm " + firstSafeMirror.String() + " or later"
+		fault.FixedIn = "Proxmox VE 9's pve-qemu-kvm " + firstSafeMirror.String()
 		dom.MirrorFault = fault
 	}
 }

@@ -30,6 +30,8 @@ func TestAcceptancesAreListedAndAudited(t *testing.T) {
 		{"accept plex --not-terraform", "give its UUID", true},
 		{"accept --not-terraform", "takes one guest", true},
 		{"accept --unmarked plex", "takes no guest", true},
+		{"accept plex disk-copy:aaaaaaaaaaaaaaaaaaaaaaaa", "Accepted for all VMs with that QEMU", false},
+		{"accept --remove plex disk-copy:aaaaaaaaaaaaaaaaaaaaaaaa", "for all VMs with that QEMU", false},
 		{"accept --remove plex " + id, "Removed the acceptance", false},
 		{"accept --remove plex " + id, "not found", true},
 	} {
