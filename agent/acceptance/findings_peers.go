@@ -19,7 +19,7 @@ import (
 
 const (
 	methodGuests      = "guest-findings" // pageRequest -> page[guest]
-	methodAcceptances = "acceptances"    // pageRequest -> page[accepted.Record]
+	methodAcceptances = "acceptances"    // pageRequest -> page[acceptance.Record]
 	methodJudge       = "judge-files"    // []planner.Claim -> []bool
 )
 

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	methodSnapshot = "plan-snapshot" // rehearsal.PageRequest -> a page
+	methodSnapshot = "plan-snapshot" // pageRequest -> a page
 	methodRecall   = "plan-recall"   // recallRequest -> knownPlan
 
 	// gatherTime and gatherBytes are what all hosts together may take for their snapshots.

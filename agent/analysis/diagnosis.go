@@ -47,7 +47,7 @@ type diagnosisCase struct {
 	HasOnlyPressure bool
 	// Copies are the migrations from and to the host.
 	Copies []api.PastMigration
-	// ReadBaseline returns the week before the period in steps of usage.CoarseStep, for a VM or history.HostKey.
+	// ReadBaseline returns the week before the period in steps of coarseStep, for a VM or history.HostKey.
 	ReadBaseline func(id string) usageTable
 }
 

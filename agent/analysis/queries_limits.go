@@ -10,7 +10,7 @@ import (
 	"headroom/agent/vms"
 )
 
-// findLimits returns assessment.Host.Limits. Only a resource without a configured limit has channels.
+// findLimits returns the limits for an assessment. Only a resource without a configured limit has channels.
 func findLimits(v *state.Snapshot) map[api.Metric]float64 {
 	h := &v.Host
 	limits := map[api.Metric]float64{

@@ -29,7 +29,7 @@ const (
 type Unprotected struct {
 	// Short are those that lack a suitable host. Tied are bound to this one by their own rules or devices.
 	Short, Tied int
-	// FitsAtMeasuredUse is as in room.Loss.
+	// FitsAtMeasuredUse is as in packing.Loss.
 	FitsAtMeasuredUse bool
 	// Endangered names some that HA may send to a host on which they cannot start. Overfilled is a host to which it would send too many.
 	Endangered []string

@@ -65,7 +65,7 @@ func (s *Placer) offerApproval(err error) error {
 	return fmt.Errorf("%w: run `headroom approve --plan %s`, and then try again", err, api.PlanID(scattered.steps))
 }
 
-// ReserveOrOffer is reservations.Keeper.Reserve, which also offers the migrations that would free the memory.
+// ReserveOrOffer is [Reservations.Reserve], which also offers the migrations that would free the memory.
 func (s *Placer) ReserveOrOffer(ctx context.Context, r api.ReserveRequest) (api.Reservation, error) {
 	out, err := s.reservations.Reserve(ctx, r)
 	if !errors.Is(err, api.ErrConflict) || r.MemoryMiB == 0 {

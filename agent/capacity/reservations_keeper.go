@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	methodHold    = "hold"    // holdRequest -> room.Hold
-	methodRelease = "release" // the name of a hold -> room.Hold
+	methodHold    = "hold"    // holdRequest -> packing.Reservation
+	methodRelease = "release" // the name of a hold -> packing.Reservation
 	methodExpect  = "expect"  // expectRequest -> for how many VMs capacity is held
 )
 

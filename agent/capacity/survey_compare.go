@@ -144,7 +144,7 @@ type Comparer struct {
 	hasExpired bool
 }
 
-// comparison identifies a room.Question.
+// comparison identifies a packing.Question.
 type comparison struct {
 	route
 	mayShare bool

@@ -32,7 +32,7 @@ func reduceToStart(vm *packing.VM) (planner.Need, startKey) {
 	return need, startKey(key)
 }
 
-// checkStarts is a room.StartCheck. It asks the hosts once about each different need.
+// checkStarts is a packing.StartCheck. It asks the hosts once about each different need.
 func (c *Comparer) checkStarts(ctx context.Context, vms []*packing.VM) []map[planner.HostID]ha.Refusal {
 	out := make([]map[planner.HostID]ha.Refusal, len(vms))
 	var targets []planner.HostID

@@ -12,7 +12,7 @@ import (
 const CompareTime = 40 * time.Second
 
 const (
-	methodReport  = "sheet"   // reportRequest -> a page of a room.Sheet
+	methodReport  = "sheet"   // reportRequest -> a page of a packing.HostReport
 	methodCompare = "compare" // []compareRequest -> []compareAnswer
 	methodStorage = "storage" // nothing -> []api.StoragePool
 

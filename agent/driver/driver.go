@@ -95,7 +95,7 @@ type Mover interface {
 	// Receive takes a message of package negotiate from another host.
 	Receive(from planner.HostID, message []byte) error
 
-	// These are as in migration.Manager.
+	// These are as in mover.Manager.
 	EditMetadata(ctx context.Context, vm planner.VMID, edit func(*platform.Metadata) error) error
 	CheckIncoming(ctx context.Context, p negotiate.PrepareCheck) error
 	Override(ctx context.Context, vm planner.VMID, a migration.Action, by, evidence string) error

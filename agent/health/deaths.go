@@ -66,7 +66,7 @@ func describeDeath(death guestDeath, now time.Time) string {
 
 // describeArrivals names the latest ones, such as "web (4 min earlier), db (50 min earlier) and 2 more".
 func describeArrivals(arrivals []guestArrival, now time.Time) string {
-	const maxBytes = 180 // leaves enough of hostcall.MaxText for the rest
+	const maxBytes = 180 // leaves enough of cluster.MaxText for the rest
 
 	slices.SortFunc(arrivals, func(a, b guestArrival) int { return b.At.Compare(a.At) })
 	var named []string

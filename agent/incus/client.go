@@ -37,7 +37,7 @@ func IsInstalled() bool {
 	return err == nil
 }
 
-// How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
+// How long the answers are kept that change more seldom than the list of VMs (managed.ListAge).
 const (
 	memberAge  = 29 * time.Second
 	clusterAge = 2 * time.Minute
@@ -62,7 +62,7 @@ type Manager struct {
 	locator  host.DiskLocator
 	// storageCalls has those that may wait for storage, by pool or directory.
 	storageCalls work.Locks
-	// parents has a *rest.Cache[string] for each network that has a parent.
+	// parents has a *managed.Cache[string] for each network that has a parent.
 	parents sync.Map
 	// backedUp has the references of VMs that CheckMigration has found with backups, and when.
 	backedUp sync.Map

@@ -178,7 +178,7 @@ func (m *Manager) StartMigration(ctx context.Context, o managed.Request) (string
 }
 
 const (
-	// waitSeconds is how long Incus is asked to wait for the end of an operation. It is below rest.Timeout.
+	// waitSeconds is how long Incus is asked to wait for the end of an operation. It is below managed.RESTTimeout.
 	waitSeconds = "4"
 	// waitHasEnded is the error with which it then says that the operation goes on.
 	waitHasEnded = "context deadline exceeded"

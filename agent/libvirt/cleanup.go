@@ -42,7 +42,7 @@ func (c imageCleaner) DeleteImage(ctx context.Context, path string, force bool) 
 	return nil
 }
 
-// deletionRequests has the outgoing VMs with driver.Move.DeletesSource. The journal gets that when their copy begins,
+// deletionRequests has the outgoing VMs with driver.Migration.DeletesSource. The journal gets that when their copy begins,
 // and a restart before then aborts the migration.
 type deletionRequests struct {
 	mu  sync.Mutex

@@ -35,7 +35,7 @@ func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.D
 	return out, nil
 }
 
-// migrateOffline is migration.Options.MigrateOffline.
+// migrateOffline is mover.Options.MigrateOffline.
 func (d *Driver) migrateOffline(ctx context.Context, e negotiate.StartMigration) (hypervisor.MigrateResult, error) {
 	if d.isSimulated() {
 		return d.simulateOffline(ctx, e)

@@ -10,7 +10,7 @@ import (
 	"headroom/planner/packing"
 )
 
-// ReportBuilder is a survey.Reporter. Set its fields before the first report.
+// ReportBuilder is a capacity.Reporter. Set its fields before the first report.
 type ReportBuilder struct {
 	Reservations    *capacity.Reservations
 	Drainer         *Drainer

@@ -37,7 +37,7 @@ type requests struct {
 
 	mu      sync.Mutex
 	state   api.Return        // guarded by mu
-	options api.ReturnRequest // guarded by mu, and constant while state.Running
+	options api.ReturnRequest // guarded by mu, and constant while a return runs
 	// freedCapacityAt is when a VM was last seen to leave for one that returns. Only Run uses it.
 	freedCapacityAt time.Time
 	// closedAt is when this host was last seen in its manager's maintenance mode. Only Run uses it.

@@ -34,7 +34,7 @@ type ShutdownOptions struct {
 	ListTasks func(context.Context) ([]driver.Task, error)
 	// CephSources are tried in order, until one is set up.
 	CephSources []ceph.Source
-	// IdentifyHost and ProbeCeph fill a cephstate.Question.
+	// IdentifyHost and ProbeCeph fill a ceph.Question.
 	IdentifyHost func() ceph.Host
 	ProbeCeph    func(context.Context, netip.AddrPort) bool
 }

@@ -83,7 +83,7 @@ type Service struct {
 	// isUnweighed says that the reason in status is none of a weighing, and goes with its cause.
 	isUnweighed bool
 
-	// status is what others are shown, and isClaiming is as in room.Power.
+	// status is what others are shown, and isClaiming is as in packing.Power.
 	status     atomic.Pointer[status]
 	isClaiming atomic.Bool
 
@@ -93,7 +93,7 @@ type Service struct {
 // status is a snapshot of this host's way to sleep.
 type status struct {
 	state api.PowerState
-	// maySleep is as in room.Power.
+	// maySleep is as in packing.Power.
 	maySleep  bool
 	whyAwake  string
 	isAdvised bool

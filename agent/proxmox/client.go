@@ -51,7 +51,7 @@ func IsInstalled() bool {
 	return err == nil
 }
 
-// How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
+// How long the answers are kept that change more seldom than the list of VMs (managed.ListAge).
 const (
 	clusterAge = 34 * time.Second
 	storageAge = time.Minute
@@ -93,7 +93,7 @@ type Manager struct {
 	closedAt sync.Map
 	// certificate is the last one that pveproxy was seen to have.
 	certificate atomic.Pointer[x509.Certificate]
-	// countedTwiceMiB is as in hamodel.Manager. An assessment sets it before it opens its agents.
+	// countedTwiceMiB is as in ha.Manager. An assessment sets it before it opens its agents.
 	countedTwiceMiB float64
 	// upgradedAt is as in driver.Agent. It is set before the manager runs.
 	upgradedAt time.Time

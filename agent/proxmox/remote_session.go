@@ -43,7 +43,7 @@ type session struct {
 	client  managed.RESTClient
 	server  string
 	token   string
-	answers sync.Map // func() (rest.Answer, error), by path
+	answers sync.Map // func() (managed.RESTAnswer, error), by path
 
 	isDisconnected atomic.Bool
 }

@@ -7,7 +7,7 @@
 //	files      ClaimFile             CheckFile
 //	space      ClaimSpace            CheckFit, Ledger.Reserve
 //	settings   Schema.Classify
-//	findings   ClaimFinding          accepted.Findings.CheckNeed
+//	findings   ClaimFinding          acceptance.Findings.CheckNeed
 //	run state  StateTable.Check
 //	backups    Protection.Apply
 //	replicas   Protection.CheckReplicaOn

@@ -37,7 +37,7 @@ type Driver interface {
 	Lookup(ctx context.Context, id string) (platform.Domain, bool, error)
 }
 
-// Mover moves the VMs of this host, as migration.Manager does.
+// Mover moves the VMs of this host, as mover.Manager does.
 type Mover interface {
 	driver.Canceller
 	driver.DeletionFinder

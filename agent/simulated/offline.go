@@ -92,7 +92,7 @@ func (h *host) removeStaged(id string) {
 	h.staged = slices.DeleteFunc(h.staged, func(v *vm) bool { return v.dom.ID == id })
 }
 
-// FindStaged is that of migration.Staging.
+// FindStaged is that of mover.Staging.
 func (d *Driver) FindStaged(id string) (platform.Domain, bool) {
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()
@@ -103,7 +103,7 @@ func (d *Driver) FindStaged(id string) (platform.Domain, bool) {
 	return platform.Domain{}, false
 }
 
-// DefineStaged is that of migration.Staging.
+// DefineStaged is that of mover.Staging.
 func (d *Driver) DefineStaged(_ context.Context, id string) error {
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()
@@ -122,7 +122,7 @@ func (d *Driver) DefineStaged(_ context.Context, id string) error {
 	return nil
 }
 
-// DiscardStaged is that of migration.Staging.
+// DiscardStaged is that of mover.Staging.
 func (d *Driver) DiscardStaged(_ context.Context, id string) error {
 	d.w.mu.Lock()
 	defer d.w.mu.Unlock()

@@ -30,7 +30,7 @@ func DecodeText(content []byte) ([]byte, error) {
 	return text, nil
 }
 
-// ReadText is [ReadFile] and [DecodeText], for a file that a person has written.
+// ReadText is [ReadAtMost] and [DecodeText], for a file that a person has written.
 func ReadText(path string, limit int64) ([]byte, error) {
 	content, err := ReadAtMost(path, limit)
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package negotiate is the protocol by which two hosts migrate a VM. It consists of
 // two pure state machines: a [Source] for each VM that a host moves away, and one
 // [Destination] for each host, which keeps the host's leases. Package
-// agent/migration feeds them with events and performs the effects that they return.
+// agent/libvirt/mover feeds them with events and performs the effects that they return.
 //
 // # A migration
 //

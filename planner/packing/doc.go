@@ -8,8 +8,8 @@
 // other. Only the load that they allow differs: a drain fills a host up to Policy.High by the present demand, a
 // failover until it is overloaded for 1 % of the week, and a new VM starts on the best host however busy that is.
 //
-// Each host describes itself in a capacity report ([Sheet]), and any host can make a [Cluster] of these. Results
-// are not binding. Capacity is reserved only by the host that has it, as a [Hold].
+// Each host describes itself in a capacity report ([HostReport]), and any host can make a [Cluster] of these. Results
+// are not binding. Capacity is reserved only by the host that has it, as a [Reservation].
 //
 // Last week's history is the estimate for the coming week: the scenario of a Monday noon is that of the next
 // Monday noon.

@@ -120,7 +120,7 @@ func (c *Cluster) newHANode(h *host) *ha.Node {
 	return node
 }
 
-// MeasureOwnMemory returns hamodel.Manager.OwnMiB. It needs Machine, and a report that no question has changed.
+// MeasureOwnMemory returns ha.Manager.OwnMiB. It needs Machine, and a report that no question has changed.
 func (s *HostReport) MeasureOwnMemory() float64 {
 	return s.Machine.MemoryMiB*s.Machine.MemoryUse - float64(s.SumMemory().Used)
 }
@@ -138,7 +138,7 @@ func (h *host) findPresentUse() ha.Load {
 	}
 }
 
-// findConfiguredSize returns hamodel.Guest.Configured. Without a report of it, only a VM's need tells it.
+// findConfiguredSize returns ha.Guest.Configured. Without a report of it, only a VM's need tells it.
 func (vm *VM) findConfiguredSize() ha.Load {
 	if vm.Configured != (ha.Load{}) || vm.Need.Method == planner.MethodRestart {
 		return vm.Configured

@@ -212,7 +212,7 @@ func (d directTransport) RoundTrip(r *http.Request) (_ *http.Response, err error
 	return recorder.Result(), nil
 }
 
-// bootedMachine is an agent.PowerSwitch that only has a boot ID.
+// bootedMachine is a power.Switch that only has a boot ID.
 type bootedMachine int
 
 func (m bootedMachine) BootID() string                               { return fmt.Sprint(int(m)) }

@@ -6,6 +6,6 @@
 // reason, and all comes to rest. [Shrink] makes a scenario that fails small enough to read. Tests of single
 // situations begin at [Run].
 //
-// [Uneven], [Sleepy] and [Messy] sites test load balancing, sleep, and incidents such as crashes. On all of
+// Uneven, [Sleeping] and [Messy] sites test load balancing, sleep, and incidents such as crashes. On all of
 // them, each optional migration is judged by the ground truth: see [HarmfulMigration].
 package sites

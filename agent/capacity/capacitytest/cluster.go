@@ -166,7 +166,7 @@ func (h *Host) startMigration(_ context.Context, vm planner.VM, _ planner.HostID
 // ListPeers returns the other hosts.
 func (h *Host) ListPeers() []cluster.Host { return h.hosts.ListPeers() }
 
-// Host implements view.Reader.
+// Host implements state.Reader.
 func (h *Host) Host() planner.Host {
 	host := planner.Host{ID: planner.HostID(h.Name), Name: h.Name, Capacity: planner.Capacity{CPU: 16, Memory: 64 << 10},
 		VMs: h.AddHomes(h.vms), Complete: true, View: planner.ClusterView{Stable: true}}
@@ -178,17 +178,17 @@ func (h *Host) Host() planner.Host {
 	return host
 }
 
-// Policy implements view.Reader.
+// Policy implements state.Reader.
 func (h *Host) Policy() planner.Policy {
 	policy := planner.DefaultPolicy()
 	policy.Mode = planner.ModeAuto
 	return policy
 }
 
-// State implements view.Reader.
+// State implements state.Reader.
 func (h *Host) State() planner.State { return planner.State{} }
 
-// OtherGuests implements view.Reader.
+// OtherGuests implements state.Reader.
 func (h *Host) OtherGuests() []platform.OtherGuest { return nil }
 
 type noNotifier struct{}

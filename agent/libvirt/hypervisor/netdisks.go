@@ -49,7 +49,7 @@ func parseNetworkDisks(text string) (disks []networkDisk) {
 	return disks
 }
 
-// identifyRBDImage is a netdisk.IdentifyFunc.
+// identifyRBDImage is an identifyFunc.
 func (d *Libvirt) identifyRBDImage(ctx context.Context, disk networkDisk) (ceph.ImageID, error) {
 	access := ceph.Access{Monitors: disk.Servers, ConfigFile: disk.ConfigFile, User: disk.User}
 	session, err := d.connectToCeph(ctx, rbdLogin{access: access, secretUUID: disk.SecretUUID, secretUsage: disk.SecretUsage})

@@ -39,7 +39,7 @@ type Host interface {
 	ForgetSnapshots(ctx context.Context, id string, snapshots []hypervisor.Snapshot) error
 }
 
-// Migrations is what a transfer needs of migration.Manager.
+// Migrations is what a transfer needs of mover.Manager.
 type Migrations interface {
 	FindLease(ctx context.Context, vm planner.VMID) (negotiate.DestRecord, error)
 	FindDeparture(ctx context.Context, vm planner.VMID) (negotiate.SourceRecord, error)
@@ -47,7 +47,7 @@ type Migrations interface {
 	AdmitArrival(ctx context.Context, p negotiate.PrepareCheck) error
 }
 
-// Lineages is what a transfer needs of cleanup.Service.
+// Lineages is what a transfer needs of Cleaner.
 type Lineages interface {
 	FindLineage(path string) Lineage
 	NoteReceived(ctx context.Context, disk platform.Disk, lineage Lineage, isNew bool) error

@@ -182,14 +182,14 @@ func (s *Transfers) rescue(b *bundle, cause error) error {
 	return nil
 }
 
-// FindStaged is that of migration.Staging.
+// FindStaged is that of mover.Staging.
 func (s *Transfers) FindStaged(id string) (platform.Domain, bool) {
 	b, ok := s.bundles.find(planner.VMID(id))
 	token := platform.Metadata{Attempt: uint64(b.Attempt), Lease: string(b.Lease), From: string(b.From)}
 	return platform.Domain{ID: id, Name: b.Name, Metadata: token}, ok && b.IsComplete && b.Definition != ""
 }
 
-// DefineStaged is that of migration.Staging. The bundle stays until it is settled.
+// DefineStaged is that of mover.Staging. The bundle stays until it is settled.
 func (s *Transfers) DefineStaged(ctx context.Context, id string) error {
 	return s.useStaged(ctx, id, func(b *bundle) error {
 		if _, isDefined, err := s.opts.Host.LookupState(ctx, id); err != nil || isDefined {
@@ -199,7 +199,7 @@ func (s *Transfers) DefineStaged(ctx context.Context, id string) error {
 	})
 }
 
-// DiscardStaged is that of migration.Staging.
+// DiscardStaged is that of mover.Staging.
 func (s *Transfers) DiscardStaged(ctx context.Context, id string) error {
 	return s.useStaged(ctx, id, func(b *bundle) error {
 		if err := s.deleteStateFiles(ctx, b); err != nil {

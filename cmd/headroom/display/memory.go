@@ -16,7 +16,7 @@ func MemoryNeed(mib float64, fullSizeCause string) string {
 	return MiB(mib) + " (" + fullSizeCause + ")"
 }
 
-// OptionalMemory is measure.Size of an amount that may not be known.
+// OptionalMemory is units.FormatSize of an amount that may not be known.
 func OptionalMemory(mib *float64) string {
 	if mib == nil {
 		return Absent

@@ -8,7 +8,7 @@ import (
 	"headroom/internal/units"
 )
 
-// OptionalCores is measure.Cores for a number that may not be known.
+// OptionalCores is units.FormatCores for a number that may not be known.
 func OptionalCores(v *float64) string {
 	if v == nil {
 		return Absent

@@ -16,7 +16,7 @@ import (
 
 const maxConnections = 512
 
-// ServeWithLogins is server.Serve for the users of a configuration. It changes the server.
+// ServeWithLogins is [http.Server.Serve] for the users of a configuration. It changes the server.
 func ServeWithLogins(l net.Listener, server *http.Server, config LoginConfig, log *slog.Logger) error {
 	g := &guard{config: config, log: log, sources: sources{byPrefix: map[netip.Prefix]*source{}}}
 	server.Handler = g.finishLogin(server.Handler)

@@ -312,7 +312,7 @@ func holdsSlot(s negotiate.DestState) bool {
 	return false
 }
 
-// startAttempt begins a migration, as migration.Manager does. Without a decision of the
+// startAttempt begins a migration, as mover.Manager does. Without a decision of the
 // planner it is an operator's order.
 func (w *world) startAttempt(h *host, v int, order []planner.HostID, planned *planner.Decision) {
 	id, d := w.vms[v].id, h.domains[v]
