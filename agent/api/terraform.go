@@ -14,7 +14,7 @@ const Guide = "/usr/share/doc/headroom/guide/terraform.md"
 const TerraformHint = "If Terraform or Ansible manages guests, read " + Guide + ": their next run can recreate a migrated guest."
 
 // UnmarkedRemedy says how to make the statement that a new cluster of libvirt or Incus needs before its first migration.
-const UnmarkedRemedy = "prepare any such guests as " + Guide + " says, then run `headroom accept --unmarked`"
+const UnmarkedRemedy = "prepare any such guests as " + Guide + " says, then run `headroom accept --unmarked` on each host"
 
 // Consent is the word with which an owner lets a guest migrate. It has no dot after "headroom", because it is no rule.
 const Consent = "headroom-may-migrate"

@@ -139,6 +139,14 @@ func (c *Checker) FindProblems(ctx context.Context) []Problem {
 	)
 	found = append(found, c.findHungVMs(now)...)
 	found = append(found, findTerraformHolds(now)...)
+	if c.opts.State.WhyUnconfirmed() != "" {
+		found.addAbout(
+			VMTiedToHost,
+			subjectUnmarked,
+			"it migrates no guest, because Terraform or Ansible may manage some unnoticed",
+		)
+	}
+
 	if slices.ContainsFunc(contention, func(p Problem) bool { return !p.IsUnknown }) {
 		found = append(found, c.findReliefAboveCeiling(now)...)
 	}

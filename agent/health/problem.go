@@ -69,6 +69,9 @@ var failoverRemedies = map[string]string{
 // subjectTerraform is the subject of VMTiedToHost for the guests that are held for Terraform.
 const subjectTerraform = "terraform"
 
+// subjectUnmarked is its subject while the statement on unmarked guests is missing.
+const subjectUnmarked = "unmarked"
+
 const terraformRemedy = "to let them migrate, prepare them as " + api.Guide + " says; if all are prepared, run `headroom accept --terraform`"
 
 const contradictionRemedy = "remove one of the two rules; `headroom rules` lists them"
@@ -86,6 +89,9 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	}
 	if p.Code == VMTiedToHost && p.Subject == subjectTerraform {
 		kind.remedy = terraformRemedy
+	}
+	if p.Code == VMTiedToHost && p.Subject == subjectUnmarked {
+		kind.remedy = api.UnmarkedRemedy
 	}
 	if p.Code == RuleBroken && strings.Contains(p.Text, " contradicts ") { // its subject is the VM
 		kind.remedy = contradictionRemedy

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"headroom/agent/api"
@@ -47,12 +48,16 @@ func (d *Driver) FindDiskWriter(ctx context.Context, definition string) (*api.Di
 	ctx, cancel := context.WithTimeout(ctx, writersTimeout)
 	defer cancel()
 
-	id, disks, err := d.hv.IdentifyWrittenDisks(ctx, definition)
+	dom, err := d.hv.IdentifyWrittenDisks(ctx, definition)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 
-	request := writersRequest{VM: planner.VMID(id), Disks: names.First(disks, maxAskedDisks)}
+	defer d.starting.begin(dom)()
+
+	disks := names.First(dom.WrittenDisks, maxAskedDisks)
+
+	request := writersRequest{VM: planner.VMID(dom.ID), Disks: disks}
 	if len(disks) == 0 || d.isArriving(ctx, request.VM) {
 		return nil, nil
 	}
@@ -78,7 +83,6 @@ func (d *Driver) isArriving(ctx context.Context, vm planner.VMID) bool {
 	return lease.State == negotiate.DestIncoming
 }
 
-// answerDiskWriters lists the VMs afresh, because one may just have started or stopped.
 func (d *Driver) answerDiskWriters(ctx context.Context, _ planner.HostID, r writersRequest) (writersAnswer, error) {
 	if len(r.Disks) > maxAskedDisks {
 		return writersAnswer{}, fmt.Errorf("more than %d disks", maxAskedDisks)
@@ -93,21 +97,37 @@ func (d *Driver) answerDiskWriters(ctx context.Context, _ planner.HostID, r writ
 	}
 	defer release()
 
-	domains, err := d.hv.PollDomains(ctx)
+	// Of two simultaneous starts on one disk, both are refused.
+	waiting, answered := d.starting.list()
+	for i := range waiting {
+		if disk := findWrittenDisk(&waiting[i], r.Disks); disk >= 0 {
+			return writersAnswer{VMName: waiting[i].Name, Disk: disk}, nil
+		}
+	}
+
+	domains, err := d.listPossibleWriters(ctx, len(waiting) > 0)
 	if err != nil {
 		return writersAnswer{}, err
 	}
 
-	for i := range domains {
-		dom := &domains[i]
-
-		disk := findWrittenDisk(dom, r.Disks)
+	for _, dom := range slices.Concat(domains, answered) {
+		disk := findWrittenDisk(&dom, r.Disks)
 		if disk >= 0 && d.keepsWriting(ctx, dom.ID, r.VM) {
 			return writersAnswer{VMName: dom.Name, Disk: disk}, nil
 		}
 	}
 
 	return writersAnswer{}, nil
+}
+
+// listPossibleWriters asks libvirt, because a VM may just have started. While that waits for its own hook, the last list
+// has to do: otherwise two hosts that start VMs would wait for each other.
+func (d *Driver) listPossibleWriters(ctx context.Context, isInHook bool) ([]platform.Domain, error) {
+	if last := d.listed.Load(); isInHook && last != nil {
+		return *last, nil
+	}
+
+	return d.hv.PollDomains(ctx)
 }
 
 // findWrittenDisk returns the index of a disk that a VM writes to, or -1.

@@ -58,7 +58,7 @@ type Hypervisor interface {
 	images.Pools
 	CompareHardware(ctx context.Context, machine string, h platform.Hardware) []string
 	CheckAccess(ctx context.Context, claims []guestspec.Claim, depth safety.Depth) safety.Verdict
-	IdentifyWrittenDisks(ctx context.Context, definition string) (string, []platform.WrittenDisk, error)
+	IdentifyWrittenDisks(ctx context.Context, definition string) (platform.Domain, error)
 	HasDisk(ctx context.Context, disk platform.Disk) bool
 	FindImageUsers(ctx context.Context, path string) ([]hypervisor.ImageUser, error)
 }
@@ -95,6 +95,9 @@ type Driver struct {
 	// decided wakes settleStorage.
 	decided        chan struct{}
 	writerRequests work.Semaphore
+	starting       startingVMs
+	// listed has the last list of domains. It never changes.
+	listed atomic.Pointer[[]platform.Domain]
 
 	definitions atomic.Pointer[definitions]
 	counters    platform.CounterPoller

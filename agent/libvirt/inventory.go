@@ -73,6 +73,7 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	d.RestoreAutostart(domains)
 	d.warnOfOldImages(ctx, domains)
 	d.definitions.Store(findDefinitions(domains, string(d.agent.ID)))
+	d.listed.Store(new(slices.Clone(domains)))
 	return domains, nil
 }
 

@@ -31,8 +31,8 @@ func (d *Driver) MeasureFile(context.Context, string) (hypervisor.FileSizes, err
 func (d *Driver) CompareDisks(context.Context, []platform.Disk) []string { return nil }
 
 // IdentifyWrittenDisks finds nothing: no hook asks before a simulated VM starts.
-func (d *Driver) IdentifyWrittenDisks(context.Context, string) (string, []platform.WrittenDisk, error) {
-	return "", nil, nil
+func (d *Driver) IdentifyWrittenDisks(context.Context, string) (platform.Domain, error) {
+	return platform.Domain{}, nil
 }
 
 // CompareHardware finds nothing: all simulated hosts are the same.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -43,8 +44,13 @@ func (h *Host) findSetMode(s *settings) planner.Mode {
 
 // whyAdviseOnly says why no higher mode takes effect; empty: it does.
 func (h *Host) whyAdviseOnly() string {
-	if why := h.Info().AdviseOnly; why != "" || h.connection.WhyUnconfirmed == nil {
-		return why
+	return cmp.Or(h.Info().AdviseOnly, h.WhyUnconfirmed())
+}
+
+// WhyUnconfirmed says which statement of the operator migrations wait for; empty: none.
+func (h *Host) WhyUnconfirmed() string {
+	if h.connection.WhyUnconfirmed == nil {
+		return ""
 	}
 
 	return h.connection.WhyUnconfirmed()

@@ -44,7 +44,7 @@ func (c *acceptCmd) writeTerraformAcceptances(w *tabwriter.Writer, result api.Te
 	}
 
 	writeUnreachable(w, result.Silent)
-	if len(guests) > 0 && !c.isRoaming() {
+	if len(guests) > 0 && !c.reachesAllHosts {
 		cli.WriteRow(w, "Repeat this on each other host, or use an operator certificate.")
 	}
 }

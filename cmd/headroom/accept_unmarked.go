@@ -37,7 +37,7 @@ func (c *acceptCmd) writeUnmarkedGuests(w *tabwriter.Writer, result api.Unmarked
 		cli.WriteRow(w, "No guest migrates until you run `headroom accept --unmarked`.")
 	}
 
-	if !c.isRoaming() {
+	if !c.reachesAllHosts {
 		cli.WriteRow(w, "Repeat this on each other host, or use an operator certificate.")
 	}
 }

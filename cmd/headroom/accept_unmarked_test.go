@@ -80,6 +80,7 @@ func TestConfiguredModeAutoOnlyAdvisesUntilTheStatement(t *testing.T) {
 		time.Sleep(15 * time.Minute)
 		expect("mode", cli.ExitOK, unmarkedCommand)
 		expect("plan", cli.ExitOK, "to hv2")
+		expect("health", cli.ExitFailed, "it migrates no guest")
 		if areApart() || s.Where("hv1-vm") != "hv1" {
 			s.T.Fatal("a guest has migrated without the statement")
 		}

@@ -5,6 +5,7 @@ import (
 	"headroom/agent/api"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -53,9 +54,13 @@ func TestOneDiskHasOneWriter(t *testing.T) {
 	s.mustRun(1, "virsh migrate --live --persistent --undefinesource app "+s.c.Nodes[2].Host.URI())
 	s.mustRun(0, head+"define_on_nbd app2 '<shareable/>'; start app2")
 
+	t.Log("a snapshot, as for a backup, leaves the disk in use")
+	s.mustRun(2, "virsh snapshot-create-as app --disk-only --no-metadata --diskspec vda,file=$PWD/app-backup.qcow2")
+
 	t.Log("a recreated VM")
 	s.mustRun(0, head+"define_on_nbd app")
 	override := refuseStart(0, "h2")
+	s.mustRun(2, "virsh blockcommit app vda --active --pivot")
 	s.mustRun(0, `sudo() { "$@"; }; `+override+"; start app")
 
 	waitFor(t, 3*time.Minute, "health names both writers", func() bool {
@@ -71,6 +76,22 @@ func TestOneDiskHasOneWriter(t *testing.T) {
 	refuseStart(0, "h2")
 	s.mustRun(2, "virsh destroy app")
 	s.mustRun(0, "start app; virsh destroy app")
+
+	t.Log("two starts at once")
+
+	var starts sync.WaitGroup
+	for _, host := range []int{0, 2} {
+		starts.Go(func() { _, _ = s.tryScript(host, "start app") }) // at least one fails
+	}
+
+	starts.Wait()
+
+	_, errFirst := s.tryScript(0, "virsh destroy app")
+	_, errSecond := s.tryScript(2, "virsh destroy app")
+
+	if errFirst == nil && errSecond == nil {
+		t.Error("both VMs have started")
+	}
 
 	t.Log("without peers, and without an agent")
 	s.mustRun(2, "start app")

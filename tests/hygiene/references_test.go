@@ -63,7 +63,11 @@ func listIdentifiers(p *packages.Package) map[string]bool {
 }
 
 // listDangling returns the references in a comment of a package that lead nowhere.
-func (d declarations) listDangling(comment string, p *packages.Package, localNames map[string]bool) (dangling []string) {
+func (d declarations) listDangling(
+	comment string,
+	p *packages.Package,
+	localNames map[string]bool,
+) (dangling []string) {
 	for _, found := range referencePattern.FindAllStringSubmatch(comment, -1) {
 		if !d.resolves(found[1], found[2], localNames) {
 			dangling = append(dangling, found[1]+"."+found[2])

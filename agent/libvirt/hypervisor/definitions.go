@@ -32,7 +32,7 @@ type definitions struct {
 	states      []savedState
 
 	networkDisks   []networkDisk
-	writtenSources []writtenSource
+	writtenSources writtenSources
 }
 
 // inspectDefinitions checks the definitions of a VM as libvirt would send them. saved may be "".

@@ -16,24 +16,24 @@ import (
 // errUnproven means that nothing tells a disk from one of the same name on another host.
 var errUnproven = errors.New("the disk has no identity that other hosts share")
 
-// IdentifyWrittenDisks returns the UUID of a VM that is about to start, and those of its disks that another host could
-// be proven to use. It never calls libvirt.
-func (d *Libvirt) IdentifyWrittenDisks(ctx context.Context, definition string) (string, []platform.WrittenDisk, error) {
+// IdentifyWrittenDisks returns the UUID and the name of a VM that is about to start, and those of its disks that another
+// host could be proven to use. It never calls libvirt.
+func (d *Libvirt) IdentifyWrittenDisks(ctx context.Context, definition string) (platform.Domain, error) {
 	reduced, err := parseWrittenDisks(definition)
 	if err != nil {
-		return "", nil, err
+		return platform.Domain{}, err
 	}
 
-	var disks []platform.WrittenDisk
+	dom := platform.Domain{ID: reduced.UUID, Name: reduced.Name}
 
 	for _, element := range reduced.Devices.Disks {
 		disk, err := d.identifyWrittenDisk(ctx, newWrittenSource(element.Target.Dev, element.Source))
 		if err == nil {
-			disks = append(disks, disk)
+			dom.WrittenDisks = append(dom.WrittenDisks, disk)
 		}
 	}
 
-	return reduced.UUID, disks, nil
+	return dom, nil
 }
 
 func (d *Libvirt) identifyWrittenDisk(ctx context.Context, source writtenSource) (platform.WrittenDisk, error) {
@@ -172,13 +172,14 @@ func (o *openedDisks) keepOnly(listed []domainRef) {
 }
 
 // addWrittenDisks sets those of a VM. Its disks and their claims must have been identified.
-func (d *Libvirt) addWrittenDisks(ctx context.Context, dom *platform.Domain, sources []writtenSource) {
+func (d *Libvirt) addWrittenDisks(ctx context.Context, dom *platform.Domain, sources writtenSources) {
 	known := d.opened.recall(dom)
 	present := map[writtenSource]platform.WrittenDisk{}
 
-	for _, source := range sources {
+	// An image that a snapshot has turned into a base, as during a backup, is still the VM's own.
+	for _, source := range slices.Concat(sources.tops, sources.bases) {
 		disk, isKnown := known[source]
-		if !isKnown && isOnSharedStorage(dom, source.target) {
+		if !isKnown && slices.Contains(sources.tops, source) && isOnSharedStorage(dom, source.target) {
 			var err error
 
 			disk, err = d.identifyWrittenDisk(ctx, source)

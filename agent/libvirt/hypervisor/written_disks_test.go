@@ -43,12 +43,12 @@ func TestWrittenDisksAreTheSameOnlyWithProof(t *testing.T) {
 			t.Fatalf("%s is reduced to %s: %v", disk, reduced, err)
 		}
 
-		_, disks, err := driver.IdentifyWrittenDisks(t.Context(), reduced)
+		dom, err := driver.IdentifyWrittenDisks(t.Context(), reduced)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		return disks
+		return dom.WrittenDisks
 	}
 
 	rbd := func(name, hosts, more string) string { return formatNetworkDisk("rbd", name, hosts, more) }

@@ -31,21 +31,21 @@ func isWrittenAlone(disk *libvirtxml.DomainDisk) bool {
 	return isComplete && !isMedium && disk.ReadOnly == nil && disk.Shareable == nil && disk.Transient == nil
 }
 
-// parseWrittenDisks returns a definition that has only the VM's UUID, and the sources of the disks that it writes alone.
+// parseWrittenDisks returns a definition that has only the VM's UUID, its name, and the sources of the disks that it writes alone.
 func parseWrittenDisks(definition string) (*libvirtxml.Domain, error) {
 	var full libvirtxml.Domain
 	if err := full.Unmarshal(definition); err != nil {
 		return nil, fmt.Errorf("parse domain: %w", err)
 	}
 
-	reduced := &libvirtxml.Domain{UUID: full.UUID, Devices: &libvirtxml.DomainDeviceList{}}
+	reduced := &libvirtxml.Domain{UUID: full.UUID, Name: full.Name, Devices: &libvirtxml.DomainDeviceList{}}
 	if full.Devices == nil {
 		return reduced, nil
 	}
 
 	for _, disk := range full.Devices.Disks {
 		if isWrittenAlone(&disk) {
-			kept := libvirtxml.DomainDisk{Source: disk.Source, Target: disk.Target}
+			kept := libvirtxml.DomainDisk{Source: disk.Source, Target: disk.Target, BackingStore: disk.BackingStore}
 			reduced.Devices.Disks = append(reduced.Devices.Disks, kept)
 		}
 	}
@@ -63,14 +63,21 @@ func KeepWrittenDisks(definition string) (string, error) {
 	return reduced.Marshal()
 }
 
-func listWrittenSources(definition string) (sources []writtenSource) {
+// writtenSources has the images that a VM writes to, and those on which they are based.
+type writtenSources struct{ tops, bases []writtenSource }
+
+func listWrittenSources(definition string) (sources writtenSources) {
 	reduced, err := parseWrittenDisks(definition)
 	if err != nil {
-		return nil // parseDomain reports the error
+		return sources // parseDomain reports the error
 	}
 
 	for _, disk := range reduced.Devices.Disks {
-		sources = append(sources, newWrittenSource(disk.Target.Dev, disk.Source))
+		sources.tops = append(sources.tops, newWrittenSource(disk.Target.Dev, disk.Source))
+
+		for base := disk.BackingStore; base != nil && base.Source != nil; base = base.BackingStore {
+			sources.bases = append(sources.bases, newWrittenSource(disk.Target.Dev, base.Source))
+		}
 	}
 
 	return sources
