@@ -18,6 +18,8 @@ func TestHostWithAnUnlistedVMMayNotBeRebooted(t *testing.T) {
 		t.Errorf("a VM runs on the host, and the drain ends with %v:\n%s", err, out)
 	}
 
-	s.mustRun(2, "headroom drain --wait --accept unlisted-vm:app; headroom undrain")
-	s.mustRun(1, "headroom drain --wait; headroom undrain")
+	const drain = "headroom drain --wait --accept server:Gluster" // an earlier test may have shared storage
+
+	s.mustRun(2, drain+" --accept unlisted-vm:app; headroom undrain")
+	s.mustRun(1, drain+"; headroom undrain")
 }
