@@ -29,9 +29,6 @@ func listNamedPlaces() places {
 	for _, rule := range importRules {
 		all = slices.Concat(all, rule.from, rule.exempt, rule.packages, rule.allowed)
 	}
-	for _, directories := range measuredCode {
-		all = append(all, directories...)
-	}
 	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
 

@@ -64,12 +64,13 @@ func TestEachFormOfALinkToResultsIsFound(t *testing.T) {
 	}
 }
 
-// The pages in measuredCode are those that exist, because TestResultsNameTheirVersionAndCode passes.
 func TestLinksToResultsLeadToMeasuredPages(t *testing.T) {
+	pages := listResultPages(t)
+
 	for _, file := range findFiles(t, ".md") {
 		for _, link := range findResultLinks(file, readFile(t, file)) {
-			if measuredCode[link.page] == nil {
-				t.Errorf("%s links to %s, which is no page of results in measuredCode", file, link.page)
+			if !pages[link.page] {
+				t.Errorf("%s links to %s, which is no page of results", file, link.page)
 			}
 
 			if numberInText.MatchString(link.text) {
@@ -82,7 +83,7 @@ func TestLinksToResultsLeadToMeasuredPages(t *testing.T) {
 func TestResultsOfAReleaseAreLinked(t *testing.T) {
 	require.Asked(t, require.History)
 
-	unlinked := maps.Clone(measuredCode)
+	unlinked := listResultPages(t)
 
 	for _, file := range findFiles(t, ".md") {
 		if filepath.Dir(file) == resultsDir {
