@@ -81,6 +81,8 @@ func (d *Libvirt) lengthenDowntime(ctx context.Context, r MigrateRequest) (end f
 	}
 }
 
+const firstPassInterval = 100 * time.Millisecond
+
 // followPasses applies the limits of each pass. The ratio falls before the downtime rises, and it first rises when
 // QEMU is known to have a short downtime.
 func (r *MigrateRequest) followPasses(ctx context.Context, passes <-chan uint64, setDowntime func(time.Duration) error) {
@@ -88,9 +90,15 @@ func (r *MigrateRequest) followPasses(ctx context.Context, passes <-chan uint64,
 	limits := passLimits{ratio: maxCompressionRatio}
 	isCompressing := false
 
+	// Since 11.1, QEMU does not announce the first pass. So its limits are tried until they hold.
+	firstPass := time.Tick(firstPassInterval)
+
 	for {
 		select {
+		case <-firstPass:
+			limits = r.planPass(1, limits.ratio, 1)
 		case pass := <-passes:
+			firstPass = nil
 			limits = r.planPass(pass, limits.ratio, compressor.TakeRatio())
 		case <-ctx.Done():
 			return
@@ -103,6 +111,8 @@ func (r *MigrateRequest) followPasses(ctx context.Context, passes <-chan uint64,
 		if setDowntime(limits.downtime) != nil {
 			continue // the next pass tries again
 		}
+
+		firstPass = nil
 
 		if limits.downtime == r.findLongestDowntime() {
 			return
