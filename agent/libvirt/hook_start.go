@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/libvirt/hypervisor"
@@ -14,6 +15,9 @@ import (
 
 // startRefusal begins the only output of the program for which the hook's script fails a start.
 const startRefusal = "headroom refuses to start"
+
+// overrideLifetime keeps a forgotten override from permitting a later start.
+const overrideLifetime = 10 * time.Minute
 
 // StartAgent is the part of the local agent's interface that the hook uses before a start.
 type StartAgent interface {
@@ -29,7 +33,7 @@ func IsStart(args []string) bool {
 // other case, also after any error, it returns "". An override in the directory overrideDir permits one start.
 func CheckStart(ctx context.Context, name string, description io.Reader, agent StartAgent, overrideDir string) string {
 	override := filepath.Join(overrideDir, "allow-start."+filepath.Base(name))
-	if err := os.Remove(override); err == nil {
+	if takeOverride(override) {
 		return ""
 	}
 
@@ -42,9 +46,19 @@ func CheckStart(ctx context.Context, name string, description io.Reader, agent S
 	}
 
 	const refusal = "%s %s: VM %q on %s has its disk %s open, and two writers would corrupt it. " +
-		"Shut that VM down, or to start this one once anyway, run `sudo touch %s`"
+		"Shut that VM down, or to start this one once within ten minutes anyway, run `sudo touch %s`"
 
 	return fmt.Sprintf(refusal, startRefusal, name, writer.VMName, writer.Host, writer.Target, shell.Quote(override))
+}
+
+// takeOverride removes an override, and reports whether it was there and recent.
+func takeOverride(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil {
+		return false
+	}
+
+	return os.Remove(path) == nil && time.Since(info.ModTime()) < overrideLifetime
 }
 
 func askForWriter(ctx context.Context, description io.Reader, agent StartAgent) (*api.DiskWriter, error) {

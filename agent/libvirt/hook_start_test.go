@@ -1,10 +1,15 @@
 package libvirt
 
 import (
+	"context"
+	"errors"
+	"headroom/agent/api"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestOnlyAnExplicitRefusalFailsAStart(t *testing.T) {
@@ -28,6 +33,35 @@ func TestOnlyAnExplicitRefusalFailsAStart(t *testing.T) {
 		out, err := hook.CombinedOutput()
 		if (err != nil) != c.isRefused || strings.Contains(string(out), "web: reason") != c.isRefused {
 			t.Errorf("%s: %v: %s", name, err, out)
+		}
+	}
+}
+
+type agentWithWriter struct{}
+
+func (agentWithWriter) CheckStart(context.Context, api.StartRequest) (api.StartReply, error) {
+	return api.StartReply{Writer: &api.DiskWriter{Host: "hv2", VMName: "web", Target: "vda"}}, nil
+}
+
+func TestOverridePermitsOneStartSoon(t *testing.T) {
+	dir := t.TempDir()
+	override := filepath.Join(dir, "allow-start.web")
+
+	isRefused := func() bool {
+		return CheckStart(t.Context(), "web", strings.NewReader("<domain/>"), agentWithWriter{}, dir) != ""
+	}
+
+	for age, isValid := range map[time.Duration]bool{time.Minute: true, time.Hour: false} {
+		touchedAt := time.Now().Add(-age)
+		if err := errors.Join(
+			os.WriteFile(override, nil, 0o600),
+			os.Chtimes(override, touchedAt, touchedAt),
+		); err != nil {
+			t.Fatal(err)
+		}
+
+		if first, second := isRefused(), isRefused(); first == isValid || !second {
+			t.Errorf("with an override of the age %s, two starts are refused: %t, %t", age, first, second)
 		}
 	}
 }
