@@ -64,7 +64,7 @@ func askAndDecode[Reply any](ask func(Command) ([]byte, error), command Command)
 	if err != nil {
 		return reply, err
 	}
-	if err := json.Unmarshal(repairJSON(output), &reply); err != nil {
+	if err := json.Unmarshal(RepairJSON(output), &reply); err != nil {
 		return reply, fmt.Errorf("decode the output of `ceph %s`: %w", command.Prefix, err)
 	}
 	return reply, nil

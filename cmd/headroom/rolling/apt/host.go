@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headroom/agent/ceph"
 )
 
 // maxOutput bounds what is read of a command. The OSD map of a large cluster takes some MiB.
@@ -188,7 +190,7 @@ func (h Host) listUnprotectedOSDs(ctx context.Context, ids []string) (names []st
 			State []string `json:"state"`
 		} `json:"osds"`
 	}
-	if json.Unmarshal([]byte(out), &dump) != nil || dump.OSDs == nil {
+	if json.Unmarshal(ceph.RepairJSON([]byte(out)), &dump) != nil || dump.OSDs == nil {
 		return nil, fmt.Errorf("the output of `%s` is not understood", dumpOSDs)
 	}
 
@@ -203,7 +205,7 @@ func (h Host) listUnprotectedOSDs(ctx context.Context, ids []string) (names []st
 }
 
 // needsMaintenanceMode reads the status of Proxmox VE's HA manager. Without resources that manager is idle, and
-// would leave the command in its queue.
+// would leave the command in its queue. A disarmed one refuses it.
 func needsMaintenanceMode(managerStatus, node string) (bool, error) {
 	if managerStatus == "" {
 		return false, nil
@@ -213,6 +215,7 @@ func needsMaintenanceMode(managerStatus, node string) (bool, error) {
 		Services map[string]json.RawMessage            `json:"service_status"`
 		Nodes    map[string]string                     `json:"node_status"`
 		Requests map[string]map[string]json.RawMessage `json:"node_request"`
+		Disarm   map[string]json.RawMessage            `json:"disarm"`
 	}
 	if err := json.Unmarshal([]byte(managerStatus), &status); err != nil {
 		return false, fmt.Errorf("/etc/pve/ha/manager_status is not understood: %w", err)
@@ -220,5 +223,5 @@ func needsMaintenanceMode(managerStatus, node string) (bool, error) {
 
 	isSet := status.Nodes[node] == "maintenance" || status.Requests[node]["maintenance"] != nil
 
-	return len(status.Services) > 0 && !isSet, nil
+	return len(status.Services) > 0 && !isSet && status.Disarm == nil, nil
 }
