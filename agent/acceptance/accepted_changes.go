@@ -197,6 +197,7 @@ func newRecord(found guestFinding) Record {
 	record := Record{Acceptance: api.Acceptance{
 		Guest: found.Guest, GuestID: string(found.GuestID), Finding: string(found.ID), Description: found.Description,
 	}}
+	record.IsForAllGuests = found.IsForAllGuests && found.BaseID != found.ID
 	if found.BaseID != found.ID {
 		record.BaseID = found.BaseID
 	}

@@ -30,22 +30,23 @@ type guestFinding struct {
 	GuestID     planner.VMID
 	Guest       string
 	Description string
+	// IsForAllGuests is true if ID is the same in every guest. BaseID is then that of this guest, as in release 0.10.0.
+	IsForAllGuests bool
 }
 
 // identifyFinding returns the finding that a guest's claim describes. ok is false if the claim is malformed.
 func identifyFinding(guestID planner.VMID, guest string, claim guestspec.Claim) (f guestFinding, ok bool) {
-	owner := guestID
-	if isForAllGuests(finding.Kind(claim.Place)) {
-		owner = ""
-	}
-
-	subject := fmt.Sprintf("%q %q %q", owner, claim.Detail, claim.Value)
+	subject := fmt.Sprintf("%q %q %q", guestID, claim.Detail, claim.Value)
 	f = guestFinding{BaseID: newID(claim.Place, subject), GuestID: guestID, Guest: cleanText(guest), Description: cleanText(claim.Detail)}
 
 	f.ID = f.BaseID
 	if claim.Element != "" {
 		f.ID = newID(claim.Place, fmt.Sprintf("%s %q", subject, claim.Element))
 		f.Description += ", in <" + cleanText(claim.Element) + ">"
+	}
+	if claim.IsForAllGuests {
+		f.ID = newID(claim.Place, fmt.Sprintf("all guests %q", claim.Detail))
+		f.IsForAllGuests = true
 	}
 	return f, isFindingID(string(f.ID)) && len(guestID) <= maxText
 }
@@ -96,8 +97,9 @@ func (r Record) Covers(f guestFinding) bool {
 		return false
 	}
 
+	isShared := f.IsForAllGuests && id == f.ID
 	isUnbound := r.GuestID == "" && !r.NeedsName
-	return isUnbound || isForAllGuests(id.Kind()) || r.isFor(f.GuestID, f.Guest)
+	return isUnbound || isShared || r.isFor(f.GuestID, f.Guest)
 }
 
 // recordSet are the acceptances of one host.

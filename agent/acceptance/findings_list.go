@@ -150,7 +150,7 @@ func (l *listing) judgeOnHost(c *candidate, reply *cluster.Reply[permissions]) a
 		state.State = api.FindingUnknown
 	case isAccepted:
 		state.State, state.Acceptance = api.FindingAccepted, &record.Acceptance
-		state.CoversAnyElement = record.Finding == string(c.BaseID) && c.BaseID != c.ID
+		state.CoversAnyElement = record.Finding == string(c.BaseID) && c.BaseID != c.ID && !c.IsForAllGuests
 		l.isUsed[storedKey{reply.Host.ID, record.Finding}] = true
 	case reply.Answer.isPermitted[c.claim]:
 		state.State = api.FindingPermitted

@@ -6,7 +6,6 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/internal/blocker"
-	"headroom/internal/finding"
 	"headroom/internal/guestspec"
 	"headroom/internal/shell"
 	"headroom/planner"
@@ -15,11 +14,12 @@ import (
 // newMirrorClaim is the same for all guests of one build of QEMU.
 func newMirrorClaim(fault *platform.MirrorFault) guestspec.Claim {
 	description := fmt.Sprintf("QEMU %s can lose writes in a live copy of local disks", fault.QEMU)
-	return safety.NewFinding(safety.DiskCopy, description, "")
-}
 
-// isForAllGuests reports whether one acceptance covers a kind of finding in every guest.
-func isForAllGuests(kind finding.Kind) bool { return kind == safety.DiskCopy }
+	claim := safety.NewFinding(safety.DiskCopy, description, "")
+	claim.IsForAllGuests = true
+
+	return claim
+}
 
 // HoldForMirror returns the blocker of a VM whose QEMU would lose writes in a live copy of its disks. For any other
 // guest it returns the zero value, which a list ignores. acceptances is nil in an assessment.

@@ -19,6 +19,8 @@ type Acceptance struct {
 	Description string    `json:"description,omitempty"`
 	Reason      string    `json:"reason,omitempty"`
 	At          time.Time `json:"at"`
+	// IsForAllGuests is true if it covers the same unknown setting, or the same build of QEMU, in every guest.
+	IsForAllGuests bool `json:"all_guests,omitempty"`
 	// NotTerraform is true if the operator has stated that Terraform does not manage the guest, despite its signs.
 	NotTerraform bool `json:"not_terraform,omitempty"`
 }

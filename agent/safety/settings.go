@@ -57,5 +57,9 @@ func (s Schema) Classify(key string) Class {
 
 // ClaimUnknown records a finding for a setting of the class Unknown.
 func ClaimUnknown(dom *platform.Domain, setting, value string) {
-	ClaimFinding(dom, UnknownSetting, fmt.Sprintf("headroom does not know whether its setting %.80s works on another host", setting), value)
+	description := fmt.Sprintf("headroom does not know whether its setting %.80s works on another host", setting)
+
+	claim := NewFinding(UnknownSetting, description, value)
+	claim.IsForAllGuests = true // a new release of the platform may add the key to each guest
+	addClaim(dom, claim)
 }

@@ -22,4 +22,6 @@ type Claim struct {
 	Saved bool `json:"saved,omitempty"`
 	// Element binds the acceptance of a finding to one part of the definition, if Value and Detail do not.
 	Element string `json:"element,omitempty"`
+	// IsForAllGuests marks a finding that one acceptance covers in every guest, whatever its Value.
+	IsForAllGuests bool `json:"all_guests,omitempty"`
 }
