@@ -13,15 +13,20 @@ import (
 	"headroom/internal/blocker"
 )
 
+// lastKnownVersion is the newest whose keys were compared with the lists below.
+var lastKnownVersion = safety.Version{7, 8}
+
 // instanceSettings classifies the configuration of an instance in Incus 6 and 7. A wildcard only stands where the user
 // names the keys, and for Incus's own state.
 var instanceSettings = safety.NewSchema(map[safety.Class]string{
 	safety.Portable: `
 		environment.* image.* limits.kernel.* linux.sysctl.* smbios11.* systemd.credential.* systemd.credential-binary.*
-		user.* volatile.*
+		initial.nvram.* initial.nvram-binary.* user.* volatile.*
 		agent.nic_config linux.kernel_modules
 		boot.autorestart boot.autostart boot.autostart.delay boot.autostart.priority boot.host_shutdown_action
-		boot.host_shutdown_timeout boot.stop.priority
+		boot.host_shutdown_timeout boot.kernel.cmdline boot.pxe boot.stop.priority
+		initial.secureboot.db initial.secureboot.dbt initial.secureboot.dbx initial.secureboot.kek
+		initial.secureboot.mok initial.secureboot.pk
 		cloud-init.network-config cloud-init.user-data cloud-init.vendor-data
 		limits.cpu.allowance limits.cpu.priority limits.disk.priority
 		limits.hugepages.1GB limits.hugepages.1MB limits.hugepages.2MB limits.hugepages.64KB
@@ -32,7 +37,7 @@ var instanceSettings = safety.NewSchema(map[safety.Class]string{
 		oci.cwd oci.dns.domain oci.dns.nameservers oci.dns.search oci.entrypoint oci.gid oci.uid
 		raw.apparmor raw.idmap raw.seccomp
 		security.agent.metrics security.csm security.guestapi security.guestapi.images security.iommu security.nesting
-		security.privileged security.secureboot
+		security.privileged security.secureboot security.tags
 		security.bpffs.delegate_attachs security.bpffs.delegate_cmds security.bpffs.delegate_maps
 		security.bpffs.delegate_progs security.bpffs.path
 		security.idmap.base security.idmap.isolated security.idmap.size
@@ -69,7 +74,8 @@ var deviceSettings = map[string]safety.Schema{
 			ipv4.neighbor_probe ipv4.routes ipv4.routes.external
 			ipv6.address ipv6.address.external ipv6.gateway ipv6.host_address ipv6.host_table ipv6.host_tables
 			ipv6.neighbor_probe ipv6.routes ipv6.routes.external
-			limits.egress limits.ingress limits.max limits.priority
+			limits.egress limits.egress.bucket limits.egress.burst limits.ingress limits.ingress.bucket limits.ingress.burst
+			limits.max limits.max.bucket limits.max.burst limits.priority queue.discipline queue.discipline.attach
 			security.acls security.acls.default.egress.action security.acls.default.egress.logged
 			security.acls.default.ingress.action security.acls.default.ingress.logged security.ipv4_filtering
 			security.ipv6_filtering security.mac_filtering security.port_isolation security.promiscuous security.trusted`,
