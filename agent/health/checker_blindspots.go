@@ -222,18 +222,27 @@ func (c *Checker) findLoweredMode() (found findings) {
 	return found
 }
 
+// tokenNotice is how long before its expiry a token is a problem.
+const tokenNotice = 14 * 24 * time.Hour
+
 func (c *Checker) findLostPrivileges() (found findings) {
 	if lost := c.opts.State.Info().LostPrivileges; len(lost) > 0 {
 		found.add(PrivilegeLost, "its token has lost "+names.ListFew(lost))
 	}
 
-	switch hidden := c.opts.State.Info().HiddenPools; {
-	case slices.Contains(hidden, ""): // not even their names are known
-		found.add(PoolUnread, "guests are in resource pools that its token may not read, "+
-			"so their rules are unknown, and only drains and operators migrate them")
+	info := c.opts.State.Info()
+
+	switch hidden := info.HiddenPools; {
 	case len(hidden) > 0:
 		found.add(PoolHidden, "its token may no longer read the pool "+names.ListFew(hidden)+
 			": the last rules still hold, but not for new guests")
+	case info.HasUnreadPools:
+		found.add(PoolUnread, "guests are in resource pools that its token may not read, "+
+			"so their rules are unknown, and only drains and operators migrate them")
+	}
+
+	if at := info.TokenExpiresAt; !at.IsZero() && time.Until(at) < tokenNotice {
+		found.add(TokenExpiring, "its API token expires on "+at.Local().Format(time.DateOnly))
 	}
 
 	return found

@@ -50,6 +50,7 @@ const (
 	RuleUnmatched       Code = "rule_unmatched"
 	PoolHidden          Code = "pool_hidden"
 	PoolUnread          Code = "pool_unread"
+	TokenExpiring       Code = "token_expiring"
 	DrainStuck          Code = "drain_stuck"
 	ApprovalWaiting     Code = "approval_waiting"
 	HostUnstable        Code = "host_unstable"
@@ -189,7 +190,9 @@ var kinds = map[Code]kind{
 		remedy: "if that guest was renamed, give the rule its new name; if it was deleted, remove the rule. See `headroom rules`"},
 	PoolHidden: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1,
 		remedy: "run `pveum role modify HeadroomRead --append 1 --privs Pool.Audit`, and look for NoAccess on the pool in `pveum acl list`"},
-	PoolUnread: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1,
+	TokenExpiring: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1, waitsForMaintenance: true,
+		remedy: "replace it: delete the file of the token on {host}, and run `headroom install` for that host"},
+	PoolUnread: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1, waitsForMaintenance: true,
 		remedy: "run `pveum role modify HeadroomRead --append 1 --privs Pool.Audit`"},
 	DrainStuck: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1,
 		remedy: "run `headroom drain --dry-run` on {host}: it says why each guest stays"},

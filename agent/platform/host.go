@@ -1,6 +1,9 @@
 package platform
 
-import "headroom/internal/ha"
+import (
+	"headroom/internal/ha"
+	"time"
+)
 
 // HostInfo is what the platform reports about the host.
 type HostInfo struct {
@@ -15,6 +18,10 @@ type HostInfo struct {
 	LostPrivileges []string `json:"-"`
 	// HiddenPools are the resource pools whose rules the agent may no longer read. They hold as they were last read.
 	HiddenPools []string `json:"-"`
+	// HasUnreadPools is true if guests are in pools that the agent has never been able to read.
+	HasUnreadPools bool `json:"-"`
+	// TokenExpiresAt is zero unless the agent's token for its manager is known to expire.
+	TokenExpiresAt time.Time `json:"-"`
 	// WhyStaysOn is why the host must not be switched off, such as a role in its manager; empty: there is no such reason.
 	WhyStaysOn string
 	// SpareVotes is how many hosts, this one first, can go offline while the platform keeps its quorum; nil: no other

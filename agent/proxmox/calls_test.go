@@ -87,7 +87,7 @@ func TestPollingUsesOnlyAllowedRoutes(t *testing.T) {
 		// These read the cluster file system, corosync, /proc or the RRD files.
 		`/cluster/(status|resources|options|replication|tasks|config/(nodes|qdevice)|ha/(status/current|rules|groups))`,
 		`/storage`,
-		`/access/permissions`,
+		`/access/(permissions|users/[^/]+)`,
 		`/nodes/a/config`,
 		`/cluster/backup(/\w+/included_volumes)?`,
 		// These read files below /var.

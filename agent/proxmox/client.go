@@ -72,6 +72,7 @@ type Manager struct {
 	options       managed.Cache[options]
 	nodeOptions   managed.Cache[nodeOptions]
 	grants        managed.Cache[grantHistory]
+	tokenExpiry   managed.Cache[time.Time]
 	replicas      managed.Cache[map[string][]string]
 	list          managed.Cache[listing]
 	containers    managed.Cache[[]guest]

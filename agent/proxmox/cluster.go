@@ -237,7 +237,9 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.DrainAdvice = c.ha.adviseDrain(c.node)
 	}
 	info.LostPrivileges = m.listLostPrivileges(ctx)
-	info.HiddenPools = m.describeHiddenPools(&c)
+	info.HiddenPools = c.listHiddenPools()
+	info.HasUnreadPools = len(c.unreadMembers) > 0
+	info.TokenExpiresAt = m.readTokenExpiry(ctx)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
 	}
@@ -288,6 +290,7 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	}
 	c, _ := m.cluster.Last()
 	out := []platform.Finding{{Check: check, Grade: platform.GradeOK, What: fmt.Sprintf("%s, version %s, node %s", address, version.Version, c.node)}}
+	out = append(out, safety.NoteUntested("Proxmox VE", string(version.Version), lastKnownVersion)...)
 	if len(domains) > 0 { // that shows whether the token may migrate
 		_, _, _ = m.Lookup(ctx, domains[0].ID)
 	}

@@ -86,6 +86,8 @@ type nodeProblems struct {
 		ID    string `json:"sid"`
 		Cause string `json:"cause"`
 	} `json:"blocking-ha-resources"`
+	// DropsIdentity is set if the node is too old to keep the guest's identity. That forbids a migration, but no start.
+	DropsIdentity json.RawMessage `json:"guest-identity-unsupported"`
 	// unknown is the key of a further reason.
 	unknown string
 }
@@ -253,6 +255,8 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	for _, node := range slices.Sorted(maps.Keys(d.check.NotAllowed)) {
 		if why := d.check.describeLacks(node); why != "" {
 			refuseNode(dom, node, why)
+		} else if why := d.check.describeOlderNode(node); why != "" {
+			safety.RefuseMigrationTo(dom, node, why)
 		}
 	}
 }
@@ -315,6 +319,15 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 		}
 		dom.ReplaceBlockers(local)
 	}
+}
+
+// describeOlderNode returns why a guest can start on a node, but not migrate there, or "".
+func (p *precondition) describeOlderNode(node string) string {
+	if p.NotAllowed[node].DropsIdentity == nil {
+		return ""
+	}
+
+	return fmt.Sprintf("%s is too old to keep its guest identity: update %[1]s", node)
 }
 
 // describeLacks returns what a node lacks for the VM, or "".

@@ -329,10 +329,7 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 		place := r.describe()
 		switch {
 		case r.Type == "node-affinity" && r.Affinity == "negative":
-			for entry := range strings.SplitSeq(string(r.Nodes), ",") {
-				node, _, _ := strings.Cut(entry, ":")
-				refuseNode(dom, node, place+" keeps it away from "+node)
-			}
+			written[place] = c.applyNodeAffinity(dom, &s, c.invertRule(r))
 		case r.Type == "node-affinity" && cmp.Or(r.Affinity, "positive") == "positive":
 			written[place] = c.applyNodeAffinity(dom, &s, &r)
 		case r.Type == "resource-affinity" && r.Affinity == "negative":
@@ -351,6 +348,14 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 			dom.Block(fmt.Sprintf("%s is of a kind that headroom does not know (%s %s)", place, r.Type, r.Affinity))
 		}
 	}
+}
+
+// invertRule returns the positive rule into which HA turns a negative node affinity.
+func (c *cluster) invertRule(r haRule) *haRule {
+	others := slices.Sorted(maps.Keys(c.convertRule(&r).Priorities))
+	r.Nodes = word(strings.Join(others, ","))
+
+	return &r
 }
 
 // describePartner says why a VM stays that HA keeps together with another guest. One order would move them

@@ -89,7 +89,7 @@ func (p *precondition) checkNode(node string) error {
 	case len(blocking) > 0:
 		return fmt.Errorf("HA does not let it run on %s, by the %s of %s", node, blocking[0].Cause, blocking[0].ID)
 	case p.describeLacks(node) != "", p.Allowed != nil && !slices.Contains(p.Allowed, word(node)):
-		return errors.New(cmp.Or(p.describeLacks(node), "Proxmox VE does not allow "+node))
+		return errors.New(cmp.Or(p.describeLacks(node), p.describeOlderNode(node), "Proxmox VE does not allow "+node))
 	}
 	return nil
 }

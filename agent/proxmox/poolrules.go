@@ -263,16 +263,6 @@ func (c *cluster) applyPoolRules(dom *platform.Domain, g *guest, written map[str
 // poolOrigin joins a tag and its pool in the origin of a rule.
 const poolOrigin = " in the comment of pool "
 
-// describeHiddenPools returns platform.HostInfo.HiddenPools. One empty name stands for pools that were never read.
-func (m *Manager) describeHiddenPools(c *cluster) []string {
-	pools := c.listHiddenPools()
-	if grants, _ := m.grants.Last(); len(grants.unreadMembers) > 0 && len(pools) == 0 {
-		return []string{""}
-	}
-
-	return pools
-}
-
 func (c *cluster) listHiddenPools() (pools []string) {
 	for _, member := range c.poolMembers {
 		if member.IsHidden {

@@ -42,6 +42,7 @@ func (m *Manager) StoragePools(ctx context.Context) ([]platform.StoragePool, err
 
 func (m *Manager) fetchSpace(ctx context.Context) (pools []platform.StoragePool, _ error) {
 	statuses, err := m.readStorageStatus(ctx)
+	statuses = slices.DeleteFunc(statuses, func(s storage) bool { return !s.holdsGuests })
 	if err != nil || len(statuses) == 0 {
 		return nil, err
 	}

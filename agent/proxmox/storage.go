@@ -31,6 +31,8 @@ type storage struct {
 	Total    number `json:"total"`
 	// isUnreported means that IsActive says nothing, because pvestatd reports none of the node's storages.
 	isUnreported bool
+	// holdsGuests is true if it has a content type for disks. A guest's own storage is checked whatever its types are.
+	holdsGuests bool
 
 	// These are only in the configuration.
 	Path        string          `json:"path"`

@@ -50,7 +50,7 @@ func (n *nodeProblems) UnmarshalJSON(text []byte) error {
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		isKnown := slices.Contains([]string{"blocking-ha-resources", "unavailable-resources", "unavailable_storages"}, key)
+		isKnown := slices.Contains([]string{"blocking-ha-resources", "guest-identity-unsupported", "unavailable-resources", "unavailable_storages"}, key)
 		isEmpty := slices.Contains([]word{"", "0", "false", "[]", "{}"}, all[key])
 		if !isKnown && !isEmpty {
 			n.unknown = key

@@ -37,6 +37,8 @@ func ReduceToBoot(need planner.Need) planner.Need {
 		switch c.Kind {
 		case KindTunnel, KindOtherHost, kindVendor, platform.ClaimProcessor:
 			return true
+		case KindRefusal:
+			return c.Detail == onlyMigration
 		case kindFlags, kindCPUType:
 			return takesAnyCPU
 		}
@@ -47,6 +49,14 @@ func ReduceToBoot(need planner.Need) planner.Need {
 
 // KindRefusal says that the host in Place must not get the VM, and in Value why.
 const KindRefusal = "refusal"
+
+// onlyMigration is the Detail of a refusal that does not concern a start.
+const onlyMigration = "migration"
+
+// RefuseMigrationTo keeps a guest from migrating to a host on which it could be restarted.
+func RefuseMigrationTo(dom *platform.Domain, host, why string) {
+	addClaim(dom, guestspec.Claim{Kind: KindRefusal, Place: host, Value: why, Detail: onlyMigration})
+}
 
 // ReduceToStart returns what a guest needs to be started by its platform, which knows neither headroom's rules nor its
 // findings. The result does not identify the guest. Its own host reports the refusals that matter apart.

@@ -43,6 +43,7 @@ var methods = []method{
 	}},
 	{"GET /access/permissions", "", (*Cluster).listPermissions},
 	{"GET /pools", "", (*Cluster).listPools},
+	{"GET /access/users/{userid}", "Sys.Audit", (*Cluster).getUser},
 	{"GET /access/acl", "", (*Cluster).listACL},
 	{"GET /nodes/{node}/status", "Sys.Audit", (*Cluster).getNodeStatus},
 	{"GET /nodes/{node}/rrddata", "Sys.Audit", (*Cluster).getNodeRRD},

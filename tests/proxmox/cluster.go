@@ -118,6 +118,8 @@ type state struct {
 	hardware map[string]hardware
 	// hasLatency applies answerTimes without a lab too.
 	hasLatency bool
+	// tokenExpiresAt is only reported; zero: never.
+	tokenExpiresAt time.Time
 	// requests counts the requests to migrate that came with the token, and coldMigrations those of a stopped guest.
 	requests, coldMigrations int
 }

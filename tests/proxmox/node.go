@@ -61,6 +61,12 @@ func (c *Cluster) listACL(*request) (any, error) {
 	return out, nil
 }
 
+// getUser follows read_user (pve-access-control, PVE/API2/User.pm).
+func (c *Cluster) getUser(*request) (any, error) {
+	info := object{"privsep": 0, "expire": max(0, c.tokenExpiresAt.Unix())}
+	return object{"enable": 1, "expire": 0, "tokens": object{"agent": info}}, nil
+}
+
 func (c *Cluster) listRunningOn(node string) []*guest {
 	return slices.DeleteFunc(c.listAll(), func(g *guest) bool { return g.node != node || g.process == nil })
 }

@@ -39,6 +39,7 @@ var knownParameters = map[string][]string{
 	"GET /cluster/ha/status/manager_status":       {},
 	"GET /nodes/{node}/replication":               {"guest"},
 	"GET /nodes/{node}/rrddata":                   {"timeframe", "cf"},
+	"GET /access/users/{userid}":                  {},
 	"GET /access/acl":                             {},
 	"GET /cluster/tasks":                          {},
 	"GET /nodes/{node}/lxc/{vmid}/rrddata":        {"timeframe", "cf"},

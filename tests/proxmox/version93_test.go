@@ -107,3 +107,81 @@ func TestRestartCommandsFollowTheReturnOfTheQuorum(t *testing.T) {
 		}
 	})
 }
+
+// h0 is updated, and the others are not. They would drop a VM's identity, so Proxmox VE forbids the migration.
+func TestGuestsOfTheFirstUpdatedNodeCanRestartElsewhere(t *testing.T) {
+	const reason = `{"guest-identity-unsupported":{"required-version":"9.2.33","version":"9.2.11"}}`
+
+	refuseOlderNodes := strings.NewReplacer(
+		`"h1":{}`, `"h1":`+reason,
+		`"h2":{}`, `"h2":`+reason,
+		`"allowed_nodes":["h1","h2"]`, `"allowed_nodes":[]`,
+	)
+
+	updateFirstNode := func(s *simulation) {
+		s.editReplies(func(path string, body []byte) []byte {
+			if strings.Contains(path, "/nodes/h0/qemu/") && strings.HasSuffix(path, "/migrate") {
+				return []byte(refuseOlderNodes.Replace(string(body)))
+			}
+
+			return body
+		})
+	}
+
+	playSmallSite(t, judge.Ceph, updateFirstNode, func(s *simulation) {
+		time.Sleep(20 * time.Minute)
+
+		expectAnswer(s.clientOf("h0").Migrate(s.ctx, "files", api.MigrateRequest{To: "h1"}))(t, "update h1")
+
+		if capacity := s.checkCapacity(); !capacity.Verdict.IsOK() {
+			t.Error(capacity.Summary())
+		}
+
+		s.cutPower("h0")
+		time.Sleep(4 * time.Minute)
+
+		restarts := s.statePoweredOff(api.PowerOffStatement{})
+		if !strings.Contains(strings.Join(restarts.Commands, "\n"), "restart_guest qemu 101") {
+			t.Errorf("files gets no command: %+v", restarts.Failure.Guests)
+		}
+	})
+}
+
+// HA turns the rule into a preference for the other nodes. Without failback and strictness, that allows any node.
+func TestNegativeNodeAffinityIsOnlyAPreference(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		mail := newHAGuest(100, "mail", "h0")
+		mail.HA.HasFailback = false
+		s.buildCephSite(mail)
+
+		s.change(func() {
+			s.rules = []object{
+				{"rule": "r", "type": "node-affinity", "resources": "vm:100", "affinity": "negative", "nodes": "h1,h2"},
+			}
+		})
+		s.startAgents()
+
+		if plan := s.previewFirstNode(); !plan.Fits {
+			t.Errorf("the drain does not fit: %+v", plan.Moves)
+		}
+
+		if capacity := s.checkCapacity(); !capacity.Verdict.IsOK() {
+			t.Error(capacity.Summary())
+		}
+	})
+}
+
+func TestTokenIsAnnouncedTwoWeeksBeforeItExpires(t *testing.T) {
+	const day = 24 * time.Hour
+
+	simulate(t, equalNodes[:2], func(s *simulation) {
+		s.startAgents()
+
+		for _, lifetime := range []time.Duration{15 * day, 13 * day, 90 * day} {
+			s.change(func() { s.tokenExpiresAt = time.Now().Add(lifetime) })
+			time.Sleep(15 * time.Minute)
+
+			s.expectProblem("token_expiring", lifetime < 14*day)
+		}
+	})
+}

@@ -54,7 +54,7 @@ func extendRole(ctx context.Context, s *Session) error {
 }
 
 // tokenRemovalExplanation is the plan's line about deleteTokenScript.
-const tokenRemovalExplanation = "On Proxmox VE, the last token takes with it the user headroom@pve, and the roles HeadroomRead and HeadroomMove if unused."
+const tokenRemovalExplanation = "On Proxmox VE, the last token takes with it the user headroom@pve, and the roles of headroom if unused."
 
 // deleteToken returns a note if the user stays because of other tokens.
 func deleteToken(ctx context.Context, s *Session) (note string, err error) {

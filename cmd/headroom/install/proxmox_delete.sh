@@ -9,7 +9,7 @@ if is_listed userid $user user list; then
   *) pveum user delete $user ;;
   esac
 fi
-for role in HeadroomRead HeadroomMove; do
+for role in HeadroomRead HeadroomMove HeadroomToken; do
   if is_listed roleid $role role list && ! is_listed roleid $role acl list; then pveum role delete $role; fi
 done
 rm -f "$1"
