@@ -96,8 +96,11 @@ func (c *Conductor) checkCluster(ctx context.Context, current *HostRecord) error
 	if err := c.checkHealth(ctx, hosts); err != nil {
 		return err
 	}
-	return cmp.Or(c.askEach(hosts, func(m api.Member, client *api.Client) error {
+	errs := c.askEach(hosts, func(m api.Member, client *api.Client) error {
 		status, err := client.Status(ctx)
+		if errors.Is(err, api.ErrUnsupportedRelease) {
+			return err
+		}
 		if err != nil {
 			return unsettledError{fmt.Errorf("%s does not answer: %w", m.Name, err)}
 		}
@@ -117,7 +120,14 @@ func (c *Conductor) checkCluster(ctx context.Context, current *HostRecord) error
 			return nil
 		}
 		return c.checkStaysOnline(&status)
-	})...)
+	})
+
+	// No waiting helps with an old agent, so another host's obstacle must not hide it.
+	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, api.ErrUnsupportedRelease) }); i >= 0 {
+		return errs[i]
+	}
+
+	return cmp.Or(errs...)
 }
 
 // checkStaysOnline returns why a peer cannot be relied on while another host is offline. The agents' check of the
