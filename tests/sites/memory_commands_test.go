@@ -1,9 +1,11 @@
 package sites
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/rolling"
 )
 
@@ -17,8 +19,10 @@ func TestMaintainCompletesOnAnOvercommittedSite(t *testing.T) {
 		operator.expectRun("With --overcommit, 1 more", 0, func(*rolling.Conductor) {})
 		operator.expectRun("<nil>", 3, func(c *rolling.Conductor) { c.Drain.Overcommit = true })
 
-		if len(rig.Unsafe) > 0 || p.DescribeLayout() != before || len(p.ListMigrations()) != 2*9 {
-			t.Errorf("unsafe: %v; after %d migrations: %s", rig.Unsafe, len(p.ListMigrations()), p.DescribeLayout())
+		// Of simultaneous requests, a destination may put the last one off before anything is copied.
+		copies := slices.DeleteFunc(p.ListMigrations(), func(m api.Migration) bool { return m.Outcome == "refused" })
+		if len(rig.Unsafe) > 0 || p.DescribeLayout() != before || len(copies) != 2*9 {
+			t.Errorf("unsafe: %v; after %d migrations: %s", rig.Unsafe, len(copies), p.DescribeLayout())
 		}
 	})
 }
