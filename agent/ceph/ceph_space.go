@@ -4,9 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"headroom/internal/cephjson"
 )
 
 // maxPoolBytes keeps sums from overflowing.
@@ -52,15 +53,10 @@ func (s *Session) ReadSpace() (map[string]PoolSpace, error) {
 	return parseSpace(df, dump)
 }
 
-var nonFiniteField = regexp.MustCompile(`([{,]\s*"\w+":\s*)-?(?:inf|nan)\b`)
-
-// RepairJSON replaces inf and nan with null. Ceph 18 prints them for a pool's read balance, for example.
-func RepairJSON(text []byte) []byte { return nonFiniteField.ReplaceAll(text, []byte("${1}null")) }
-
 func parseSpace(df, dump []byte) (map[string]PoolSpace, error) {
 	var usage struct{ Pools []poolUsage }
 	var limits struct{ Pools []poolLimits }
-	if err := errors.Join(json.Unmarshal(RepairJSON(df), &usage), json.Unmarshal(RepairJSON(dump), &limits)); err != nil {
+	if err := errors.Join(json.Unmarshal(cephjson.Repair(df), &usage), json.Unmarshal(cephjson.Repair(dump), &limits)); err != nil {
 		return nil, fmt.Errorf("decode the space of Ceph's pools: %w", err)
 	}
 	limitsByName := map[string]poolLimits{}

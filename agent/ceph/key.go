@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"headroom/internal/cephjson"
 )
 
 const (
@@ -64,7 +66,7 @@ func askAndDecode[Reply any](ask func(Command) ([]byte, error), command Command)
 	if err != nil {
 		return reply, err
 	}
-	if err := json.Unmarshal(RepairJSON(output), &reply); err != nil {
+	if err := json.Unmarshal(cephjson.Repair(output), &reply); err != nil {
 		return reply, fmt.Errorf("decode the output of `ceph %s`: %w", command.Prefix, err)
 	}
 	return reply, nil

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/ceph"
+	"headroom/internal/cephjson"
 )
 
 // maxOutput bounds what is read of a command. The OSD map of a large cluster takes some MiB.
@@ -190,7 +190,7 @@ func (h Host) listUnprotectedOSDs(ctx context.Context, ids []string) (names []st
 			State []string `json:"state"`
 		} `json:"osds"`
 	}
-	if json.Unmarshal(ceph.RepairJSON([]byte(out)), &dump) != nil || dump.OSDs == nil {
+	if json.Unmarshal(cephjson.Repair([]byte(out)), &dump) != nil || dump.OSDs == nil {
 		return nil, fmt.Errorf("the output of `%s` is not understood", dumpOSDs)
 	}
 
