@@ -37,6 +37,7 @@ const (
 	Ansible     Need = "ansible"    // ansible-playbook
 	Upgrade     Need = "upgrade"    // git has the last release, which a shallow clone lacks
 	History     Need = "history"    // git has all releases, and there is time to run them
+	Hours       Need = "release"    // the time of a release's tests
 )
 
 var all = []Need{Privileges, Programs, BPF, Libvirt, Lab}
@@ -96,4 +97,10 @@ func Asked(t testing.TB, need Need) {
 	if !isRequired(need) {
 		t.Skipf("runs only if HEADROOM_REQUIRE names %s", need)
 	}
+}
+
+// Release skips a test that is too long for CI, unless "make test-release" runs it.
+func Release(t testing.TB) {
+	t.Helper()
+	Asked(t, Hours)
 }
