@@ -32,7 +32,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             /go/pkg/mod
