@@ -12,6 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/testutil/require"
 )
 
@@ -24,7 +25,7 @@ func TestCapacity(t *testing.T) {
 	home, other := c.Nodes[0], c.Nodes[1]
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.15"}, lab.VMOptions{Name: "db", Demand: "constant:0.05"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "mail", Demand: "constant:0.05"})
-	startAgents(t, c, "auto", makeQuickSettings(nil))
+	labtest.StartAgents(t, c, "auto", makeQuickSettings(nil))
 	waitReady(t, home.Client, other.Client, c.Nodes[2].Client)
 
 	awaitAnswer(t, other, "place --like db --anti-affinity mail", "Start the VM on h2", "or h0", "not h1: must not share a host with mail")

@@ -2,18 +2,14 @@ package e2e
 
 import (
 	"context"
-	"errors"
-	"flag"
-	"fmt"
 	"maps"
-	"os"
-	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
-	"headroom/tests/testutil"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/testutil/require"
 )
 
@@ -21,66 +17,28 @@ import (
 // fit on two cores.
 const quota = 0.8
 
-// sharedCluster is the cluster of all tests. It is nil if this machine cannot run a lab;
-// unavailable says why.
-var (
-	sharedCluster *cluster.Cluster
-	unavailable   error
-)
+func TestMain(m *testing.M) { labtest.Main(m) }
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+// startSharedCluster returns the cluster of all tests.
+var startSharedCluster = sync.OnceValues(func() (*cluster.Cluster, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	defer cancel()
 
-func run(m *testing.M) int {
-	flag.Parse()
-	unavailable = lab.Available()
-	if unavailable == nil && !testing.Short() {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-		defer cancel()
-		down, err := startCluster(ctx)
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "e2e:", err)
-			return 1
-		}
-		defer down()
-	}
-	return m.Run()
-}
-
-// startCluster builds the program and creates the lab.
-func startCluster(ctx context.Context) (down func(), err error) {
-	dir, err := os.MkdirTemp("", "headroom-e2e-")
-	if err != nil {
-		return nil, err
-	}
-	bin, err := testutil.BuildHeadroom(ctx, dir)
-	if err != nil {
-		return nil, err
-	}
-	name := fmt.Sprintf("e2e%d", os.Getpid())
-	l, err := lab.Up(ctx, lab.Options{Name: name, Hosts: 3, Quota: quota})
-	if err != nil {
-		return nil, err
-	}
-	down = func() {
-		if err := lab.Down(context.Background(), name); err != nil {
-			fmt.Fprintln(os.Stderr, "e2e:", err)
-		}
-		_ = os.RemoveAll(dir)
-	}
-	if sharedCluster, err = cluster.New(ctx, l, bin); err != nil {
-		down()
-		return nil, err
-	}
-	return down, nil
-}
+	return labtest.Up(ctx, labtest.Options{Hosts: 3, Quota: quota, HasDemands: true})
+})
 
 // requireLab returns the cluster without agents, or skips the test. Agents and VMs are removed at the
 // end of the test.
 func requireLab(t testing.TB) *cluster.Cluster {
 	t.Helper()
 	require.Time(t)
-	require.Available(t, require.Lab, unavailable)
-	c := sharedCluster
+	require.Available(t, require.Lab, lab.Available())
+
+	c, err := startSharedCluster()
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	t.Cleanup(func() {
 		if t.Failed() {
 			showLogs(t, c)
@@ -101,15 +59,8 @@ func requireLab(t testing.TB) *cluster.Cluster {
 func requireCluster(t testing.TB, mode string, extra map[string]string) *cluster.Cluster {
 	t.Helper()
 	c := requireLab(t)
-	startAgents(t, c, mode, extra)
+	labtest.StartAgents(t, c, mode, extra)
 	return c
-}
-
-func startAgents(t testing.TB, c *cluster.Cluster, mode string, extra map[string]string) {
-	t.Helper()
-	if err := errors.Join(c.Configure(mode, extra), c.Start(t.Context())); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // makeQuickSettings returns settings with which agents are ready some seconds after their start, for tests
@@ -132,7 +83,7 @@ func startAfterBoot(t testing.TB, c *cluster.Cluster, mode string, extra map[str
 	t.Helper()
 	settings := makeQuickSettings(extra)
 	settings["forecast.boot_time"] = `"0s"`
-	startAgents(t, c, mode, settings)
+	labtest.StartAgents(t, c, mode, settings)
 }
 
 func destroyAll(t testing.TB, l *lab.Lab) {
@@ -159,14 +110,9 @@ func showGuests(t testing.TB, l *lab.Lab) {
 }
 
 func showLogs(t testing.TB, c *cluster.Cluster) {
+	labtest.ShowLogs(t, c)
+
 	for _, n := range c.Nodes {
-		b, err := os.ReadFile(n.Log())
-		if err != nil {
-			t.Log(err)
-			continue
-		}
-		lines := strings.Split(string(b), "\n")
-		t.Logf("log of %s:\n%s", n.Host.Name(), strings.Join(lines[max(0, len(lines)-40):], "\n"))
 		for _, command := range []string{"status", "vms", "members", "decisions", "offers", "migrations"} {
 			// Fails if the test has killed the agent.
 			if out, err := n.Headroom(context.Background(), command); err == nil {

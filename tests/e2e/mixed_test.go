@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/tests/lab/cluster"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
@@ -29,7 +30,7 @@ func TestMixedReleasesApplyAPlanAndMaintainHosts(t *testing.T) {
 			c := requireLab(t)
 			useProgram(t, c.Nodes[0], release)
 			useProgram(t, c.Nodes[2], c.Nodes[1-planning].Program)
-			startAgents(t, c, "advise", makeQuickSettings(fillTwoHosts(t, c)))
+			labtest.StartAgents(t, c, "advise", makeQuickSettings(fillTwoHosts(t, c)))
 			if err := c.IssueCredentials(t.Context()); err != nil {
 				t.Fatal(err)
 			}

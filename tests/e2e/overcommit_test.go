@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/lab/wire"
 )
 
@@ -40,7 +41,7 @@ func TestOvercommittedHostIsRelieved(t *testing.T) {
 		lab.VMOptions{Name: "busy2", Demand: "constant:0.33", Memory: 1024})
 
 	ageProcesses(t, c)
-	startAgents(t, c, "auto", cluster.StorageSettings())
+	labtest.StartAgents(t, c, "auto", cluster.StorageSettings())
 
 	source := c.Nodes[0]
 	defer func() {
@@ -68,7 +69,7 @@ func TestReliefKillsNoGuestOfAHostThatFitted(t *testing.T) {
 		lab.VMOptions{Name: "busy1", Demand: "constant:0.25", Memory: 1300, Change: filled},
 		lab.VMOptions{Name: "busy2", Demand: "constant:0.25", Memory: 1300, Change: pinned})
 	ageProcesses(t, c)
-	startAgents(t, c, "auto", cluster.StorageSettings())
+	labtest.StartAgents(t, c, "auto", cluster.StorageSettings())
 
 	source := c.Nodes[0]
 	defer func() {

@@ -1,15 +1,13 @@
 package e2e
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
+	"headroom/tests/lab/labtest"
 )
 
 // The source has 1,850 MiB and two VMs of 1,024 MiB. Copying the nearly empty one first would get the other killed.
@@ -43,29 +41,13 @@ func TestSharedMemoryKillsNoNeighbour(t *testing.T) {
 
 // newSmallHosts makes a lab of its own, because a host's memory limit cannot be undone.
 func newSmallHosts(t *testing.T, cores float64, limitsMiB ...int) *cluster.Cluster {
-	shared := requireLab(t)
-	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprint("memory", os.Getpid()), Hosts: 2, Quota: cores, Rate: shared.Lab.Rate()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Down(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	c := labtest.Start(t, labtest.Options{Hosts: 2, Quota: cores, HasDemands: true})
 
-	var limitErr error
 	for i, mib := range limitsMiB {
-		limitErr = errors.Join(limitErr, l.Host(i).LimitMemory(t.Context(), mib, 1))
-	}
-	c, err := cluster.New(t.Context(), l, shared.Nodes[0].Program)
-	if err := errors.Join(limitErr, err); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Stop(); err != nil {
-			t.Error(err)
+		if err := c.Lab.Host(i).LimitMemory(t.Context(), mib, 1); err != nil {
+			t.Fatal(err)
 		}
-	})
+	}
+
 	return c
 }

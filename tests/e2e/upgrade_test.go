@@ -10,6 +10,7 @@ import (
 	"headroom/cmd/headroom/cli"
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/testutil/require"
 )
 
@@ -38,7 +39,7 @@ func TestUpgradeFromAnUnsupportedRelease(t *testing.T) {
 		lab.VMOptions{Name: "web", Demand: "constant:0.05"},
 		lab.VMOptions{Name: "db", Demand: "constant:0.05"},
 	)
-	startAgents(t, c, "advise", makeQuickSettings(nil))
+	labtest.StartAgents(t, c, "advise", makeQuickSettings(nil))
 	waitReady(t, h0.Client, h1.Client, h2.Client)
 	awaitAnswer(t, h0, "migrate db h2 --wait")
 

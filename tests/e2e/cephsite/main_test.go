@@ -2,46 +2,29 @@ package cephsite
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"sync"
 	"testing"
 
 	"headroom/tests/lab/ceph"
-	"headroom/tests/testutil"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/testutil/require"
 )
 
 // sharedSite has two hosts, and Ceph on the second. It is nil until a test needs it.
-var (
-	sharedSite *Site
-	programDir string
-)
+var sharedSite *Site
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if sharedSite != nil {
-		if err := sharedSite.Close(); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			code = 1
-		}
-	}
-	_ = os.RemoveAll(programDir)
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { labtest.Main(m) }
 
-var startSharedSite = sync.OnceValue(func() (err error) {
+var startSharedSite = sync.OnceValue(func() error {
 	ctx := context.Background()
-	if programDir, err = os.MkdirTemp("", "headroom-ceph-"); err != nil {
-		return err
-	}
-	program, err := testutil.BuildHeadroom(ctx, programDir)
+
+	c, err := labtest.Up(ctx, labtest.Options{Hosts: 2})
 	if err != nil {
 		return err
 	}
-	if sharedSite, err = Start(ctx, program, 2); err != nil {
-		return err
-	}
+
+	sharedSite = &Site{Cluster: c}
+
 	return sharedSite.StartCeph(ctx, ceph.Options{HasManager: true})
 })
 
@@ -57,10 +40,10 @@ func requireSite(t *testing.T) *Site {
 		ctx := context.Background()
 		must(t, s.Ceph.Resume())
 		must(t, s.Kill())
+		if t.Failed() {
+			labtest.ShowLogs(t, s.Cluster)
+		}
 		for _, n := range s.Nodes {
-			if log, err := os.ReadFile(n.Log()); err == nil && t.Failed() {
-				t.Logf("log of %s:\n%s", n.Host.Name(), log[max(0, len(log)-8000):])
-			}
 			_, err := n.Host.Exec(ctx, "sh", "-ec", `for vm in $(virsh list --all --name); do virsh destroy "$vm" || true; virsh undefine "$vm"; done`)
 			must(t, err)
 		}

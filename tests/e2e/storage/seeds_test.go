@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"math/rand/v2"
-	"os"
-	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +12,7 @@ import (
 	"testing"
 
 	"headroom/tests/lab"
-	"headroom/tests/testutil"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/testutil/require"
 )
 
@@ -34,11 +32,12 @@ const (
 	maxSites    = 4
 )
 
+func TestMain(m *testing.M) { labtest.Main(m) }
+
 func TestSeeds(t *testing.T) {
 	require.Time(t)
 	require.Available(t, require.Lab, errors.Join(lab.Available(), lab.StorageAvailable()))
-	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
-	defer stop()
+	ctx := t.Context()
 	seeds := shortSeeds
 	if *seedsFlag != "" {
 		seeds = parseNumbers(t, *seedsFlag)
@@ -60,7 +59,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// These episodes have each lost or misplaced a file. The others are left to the benchmark.
+// These episodes have each lost or misplaced a file. The others are left to tests/safety/drain.
 func TestFileEpisodes(t *testing.T) {
 	require.Time(t)
 	require.Available(t, require.Lab, errors.Join(lab.Available(), lab.StorageAvailable()))
@@ -93,14 +92,7 @@ func checkHistory(ctx context.Context, t *testing.T, sites *Sites, seed uint64, 
 }
 
 func startSites(ctx context.Context, t *testing.T, count int) *Sites {
-	program := *programFlag
-	if program == "" {
-		var err error
-		if program, err = testutil.BuildHeadroom(ctx, t.TempDir()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	sites, err := StartSites(ctx, program, count)
+	sites, err := StartSites(ctx, *programFlag, count)
 	if err != nil {
 		t.Fatal(err)
 	}

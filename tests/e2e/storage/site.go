@@ -14,6 +14,7 @@ import (
 	"headroom/tests/lab/ceph"
 	"headroom/tests/lab/cluster"
 	"headroom/tests/lab/faults"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/lab/tiny"
 )
 
@@ -49,14 +50,12 @@ type site struct {
 }
 
 // start builds the site. The caller must call stop, also after an error.
-func (s *site) start(ctx context.Context, name, program string) (err error) {
-	// With a quota, other load on the machine does not reduce a host's capacity. Any Rate skips the calibration.
-	if s.lab, err = lab.Up(ctx, lab.Options{Name: name, Hosts: hostCount, Quota: 1.9, Rate: 1}); err != nil {
+func (s *site) start(ctx context.Context, program string) (err error) {
+	s.cluster, err = labtest.Up(ctx, labtest.Options{Hosts: hostCount, Program: program})
+	if err != nil {
 		return err
 	}
-	if s.cluster, err = cluster.New(ctx, s.lab, program); err != nil {
-		return err
-	}
+	s.lab = s.cluster.Lab
 	bootImage := filepath.Join(s.lab.Host(0).Dir(), "boot.raw")
 	if err := tiny.Assemble(ctx, guestSource, bootImage, false); err != nil {
 		return err
@@ -127,16 +126,13 @@ func (s *site) readLogs(ctx context.Context) string {
 	return all
 }
 
-func (s *site) stop() (err error) {
-	if s.cluster != nil {
-		err = s.cluster.Kill()
+func (s *site) stop() error {
+	if s.cluster == nil {
+		return nil
 	}
 	for _, h := range s.hosts {
 		_ = h.rootHolder.Process.Kill() // an interrupt may have ended it
 		_ = h.rootHolder.Wait()         // reports the signal
 	}
-	if s.lab != nil {
-		err = errors.Join(err, s.lab.Down(context.Background()))
-	}
-	return err
+	return labtest.Down(s.cluster)
 }

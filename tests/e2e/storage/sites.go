@@ -3,8 +3,6 @@ package storage
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -15,15 +13,15 @@ type Sites struct {
 	free chan *site
 }
 
-// StartSites starts n labs with a headroom program. The caller must call Stop.
+// StartSites starts n labs with a headroom program, or with the current code if that is empty. The caller must call Stop.
 func StartSites(ctx context.Context, program string, n int) (*Sites, error) {
 	sites := &Sites{free: make(chan *site, n)}
 	var group errgroup.Group
-	for i := range n {
+	for range n {
 		s := new(site)
 		sites.all = append(sites.all, s)
 		sites.free <- s
-		group.Go(func() error { return s.start(ctx, fmt.Sprintf("storage%d-%d", os.Getpid(), i), program) })
+		group.Go(func() error { return s.start(ctx, program) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, errors.Join(err, sites.Stop())
