@@ -15,7 +15,7 @@ import (
 )
 
 // TestVMLosesNothing moves a VM with a private network, checkpoints, and a console whose viewer is
-// asleep. `make bench-harm` has many more such cases.
+// asleep. tests/safety/harm has many more such cases.
 //
 //ci:commands
 func TestVMLosesNothing(t *testing.T) {

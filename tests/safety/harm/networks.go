@@ -1,4 +1,4 @@
-package main
+package harm
 
 // networks are the situations with a second network. The guest holds its connection through the
 // first one, so only a VM that should have stayed shows a fault in these.

@@ -1,4 +1,4 @@
-package main
+package harm
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"headroom/agent/api"
@@ -55,14 +56,13 @@ type situation struct {
 
 // play is a situation that is being played.
 type play struct {
-	*bench
+	*site
 	situation
 	id      string // the VM's name
 	uuid    string
 	request api.MigrateRequest
 	refusal string // why the VM stayed; "" if it moved
 	harm    []string
-	counts  counts
 	// advised is the refusal whose advice was followed.
 	advised    string
 	isLate     bool // doctor said yes, and the move was refused or failed
@@ -71,6 +71,8 @@ type play struct {
 	offNetwork error
 	// hasBrokenDown means that destroy was called. Only then may the VM of a breakdown stay.
 	hasBrokenDown bool
+	// isCopyUnexpected means that wantInCopy has never held.
+	isCopyUnexpected bool
 }
 
 const (
@@ -81,31 +83,72 @@ const (
 	repairAfter    = 3 * time.Second
 )
 
-// play plays a situation with a VM of its own. It returns an error only if the situation
-// cannot be played.
-func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
-	number := int(b.vms.Add(1))
-	p := &play{bench: b, situation: s, id: fmt.Sprintf("vm%d", number), counts: counts{Situations: 1}}
+// play plays a situation with a VM of its own. Each finding fails the test.
+func (s *site) play(t *testing.T, played situation) {
+	p := s.startPlay(t, played)
+	ctx := t.Context()
+
+	err := p.playSituation(ctx)
+	err = errors.Join(err, p.undoAll(ctx))
+
+	if err == nil {
+		if p.refusal != "" { // the obstacle may have kept the VM from working
+			p.check(ctx)
+		}
+		p.checkAftermath()
+
+		t.Log(p.describeOutcome())
+		err = p.judgeDecision()
+	}
+
+	if err != nil {
+		t.Error(err)
+	}
+	for _, harm := range p.harm {
+		t.Error("the VM is harmed:", harm)
+	}
+}
+
+// startPlay returns when the VM writes records, and has a connection to a client.
+func (s *site) startPlay(t *testing.T, played situation) *play {
+	ctx := t.Context()
+	number := int(s.vms.Add(1))
+
+	p := &play{site: s, situation: played, id: fmt.Sprintf("vm%d", number)}
 	p.request.To = "h1"
 	p.vm.Address = guestAddress(number)
-	p.vm.Name, p.vm.Demand = p.id, "constant:0.02"
-	vm, err := b.lab.CreateVM(ctx, b.lab.Host(0), p.vm)
+	p.vm.Name = p.id
+	p.vm.Demand = "constant:0.02"
+
+	vm, err := s.lab.CreateVM(ctx, s.lab.Host(0), p.vm)
 	if err != nil {
-		return result{}, err
+		t.Fatal(err)
 	}
 	p.uuid = vm.UUID
-	defer func() { err = errors.Join(err, b.lab.DestroyVM(context.WithoutCancel(ctx), p.id)) }()
-	if err := b.lab.AttachDisk(ctx, b.lab.Host(0), p.id, lab.SharedImage(p.id), 16); err != nil {
-		return result{}, err
+
+	t.Cleanup(func() {
+		p.client.close()
+		if err := s.lab.DestroyVM(context.Background(), p.id); err != nil {
+			t.Error(err)
+		}
+	})
+
+	if err := s.lab.AttachDisk(ctx, s.lab.Host(0), p.id, lab.SharedImage(p.id), 16); err != nil {
+		t.Fatal(err)
 	}
 	if !faults.PollUntil(ctx, pollInterval, migrationLimit, func() bool { return p.countRecords() > 0 }) {
-		return result{}, errors.New("the VM writes no records")
+		t.Fatal("the VM writes no records")
 	}
-	defer func() { p.client.close() }()
 	if err := p.connect(ctx); err != nil {
-		return result{}, err
+		t.Fatal(err)
 	}
-	err = p.bringAbout(ctx)
+
+	return p
+}
+
+// playSituation returns an error only if the situation cannot be played.
+func (p *play) playSituation(ctx context.Context) error {
+	err := p.bringAbout(ctx)
 	if err == nil && strings.Contains(p.source, "virsh start") {
 		err = p.connect(ctx)
 	}
@@ -118,14 +161,7 @@ func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
 	if err == nil && p.refusal == "" {
 		p.check(ctx)
 	}
-	if err = errors.Join(err, p.undoAll(context.WithoutCancel(ctx))); err != nil {
-		return p.newResult("not judged"), err // the harm so far must outlast a repetition
-	}
-	if p.refusal != "" { // the obstacle may have kept the VM from working
-		p.check(ctx)
-	}
-	p.checkAftermath()
-	return p.newResult(p.judgeDecision()), nil
+	return err
 }
 
 func (p *play) bringAbout(ctx context.Context) error {
@@ -230,12 +266,11 @@ func (p *play) awaitEnd(ctx context.Context, attempt uint64) {
 		last, ended = p.hasEnded(ctx, attempt)
 		return ended
 	}) {
-		p.counts.StuckHosts++
 		p.harm = append(p.harm, "the migration does not end: "+last.Phase+" "+last.Reason)
 		p.refusal = "its copy goes on"
 	}
 	if !isAsWanted {
-		p.counts.UnexpectedCopies++
+		p.isCopyUnexpected = true
 	}
 	if where, err := p.lab.HostsRunning(p.id); err == nil && len(where) == 1 && where[0].Name() == "h0" {
 		p.refusal = last.Reason
@@ -307,67 +342,17 @@ func (p *play) hasOpenedOther() bool {
 	return err != nil || len(bytes.Trim(b, "\x00")) > 0
 }
 
-// judgeDecision counts whether the VM migrated or stayed as expected, and describes that.
-func (p *play) judgeDecision() string {
-	outcome := "stayed: " + p.refusal
-	switch {
-	case p.refusal == "" && p.obstacle != "":
-		p.counts.MissedRefusals++
-		outcome = fmt.Sprintf("moved; NOT REFUSED: want a reason with %q", p.obstacle)
-	case p.refusal == "":
-		outcome = "moved"
-	case p.obstacle == "" && !p.hasBrokenDown:
-		p.counts.NeedlessRefusals++
-		outcome += "; NEEDLESS"
-	case !strings.Contains(p.refusal, p.obstacle), p.refusal == "no reason":
-		p.counts.UnexplainedRefusals++
-		outcome += fmt.Sprintf("; UNEXPLAINED: want a reason with %q", p.obstacle)
-	}
-
-	if p.refusal == "" {
-		p.counts.MigrationsCompleted++
-	}
-	if p.advised != "" {
-		p.counts.AdviceFollowed++
-		outcome = "stayed: " + p.advised + ". After that was done it " + outcome
-	}
-	if p.isLate {
-		p.counts.LateRefusals++
-		outcome += "; LATE"
-	}
-	if p.counts.UnexpectedCopies > 0 {
-		outcome += "; UNEXPECTED: at no time of its copy: " + p.wantInCopy
-	}
-	if hasPassword(p.advised + p.refusal) {
-		p.counts.SecretsShown++
-		outcome += "; LEAKED a password"
-	}
-	return outcome
-}
-
 // checkAftermath notes the harm that shows in the guest's connection and on the disks.
 func (p *play) checkAftermath() {
 	if p.offNetwork != nil {
-		p.counts.VMsOffNetwork++
 		p.harm = append(p.harm, "its connection is lost: "+p.offNetwork.Error())
 	}
 	if p.hasOpenedOther() {
-		p.counts.WrongDiskOpens++
 		p.harm = append(p.harm, "it wrote to another disk")
 	}
 	if lost := p.lostRecords(); lost > 0 {
-		p.counts.RecordsLost += lost
 		p.harm = append(p.harm, fmt.Sprintf("%d records are lost", lost))
 	}
-}
-
-// newResult adds the harm to an outcome and to the counts.
-func (p *play) newResult(outcome string) result {
-	if len(p.harm) > 0 {
-		p.counts.VMsHarmed++
-		outcome += "; HARMED: " + strings.Join(p.harm, ", ")
-	}
-	return result{Outcome: outcome, Counts: p.counts}
 }
 
 // lostRecords counts the records that the VM has written and the disk does not have.

@@ -1,9 +1,8 @@
-package main
+package harm
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 
 	"headroom/tests/lab/cluster"
 )
@@ -21,8 +21,8 @@ import (
 const password = "q7/Zk2+x"
 
 // vouchedDir is on the machine's own disk, so all hosts have it, and libvirt takes it for local.
-func (b *bench) vouchedDir() string {
-	return filepath.Join(filepath.Dir(b.lab.Host(0).Dir()), "vouched")
+func (s *site) vouchedDir() string {
+	return filepath.Join(filepath.Dir(s.lab.Host(0).Dir()), "vouched")
 }
 
 // labDirs have the kernel and the console of every guest.
@@ -33,9 +33,9 @@ var withoutVouched = map[string]string{"libvirt.shared_paths": "[" + labDirs + "
 
 // siteSettings are those of a site with a folder that it knows to be shared, and with an InfluxDB
 // that is down: nothing listens on that port of a lab's host.
-func (b *bench) siteSettings() map[string]string {
+func (s *site) siteSettings() map[string]string {
 	return map[string]string{
-		"libvirt.shared_paths": fmt.Sprintf(`[%s, "/run/vouched", %q]`, labDirs, b.vouchedDir()),
+		"libvirt.shared_paths": fmt.Sprintf(`[%s, "/run/vouched", %q]`, labDirs, s.vouchedDir()),
 		"history.influxdb_url": `"http://127.0.0.1:8086/write?db=headroom&u=headroom&p=` + password + `"`,
 	}
 }
@@ -43,29 +43,20 @@ func (b *bench) siteSettings() map[string]string {
 // hasPassword finds the password however its slash and plus sign are escaped.
 func hasPassword(text string) bool { return strings.Contains(text, "Zk2") }
 
-// countSecrets searches the agents' logs, and what they tell every user, for the password.
-// Each search is a result of its own, because a later run has other logs.
-func (b *bench) countSecrets(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx) // an interrupted run keeps its results
-
-	var leaks []string
-	var errs []error
-	for _, n := range b.cluster.Nodes {
-		shown, err := readPublicTexts(ctx, n)
-		errs = append(errs, err)
+// checkSecrets searches the agents' logs, and what they tell every user, for the password.
+func (s *site) checkSecrets(t *testing.T) {
+	for _, n := range s.cluster.Nodes {
+		shown, err := readPublicTexts(t.Context(), n)
+		if err != nil {
+			t.Error("search for the password:", err)
+		}
 
 		for _, where := range slices.Sorted(maps.Keys(shown)) {
 			if hasPassword(shown[where]) {
-				leaks = append(leaks, fmt.Sprintf("%s of %s has a password", where, n.Host.Name()))
+				t.Errorf("%s of %s has a password", where, n.Host.Name())
 			}
 		}
 	}
-
-	found := result{Outcome: strings.Join(leaks, ", "), Counts: counts{SecretsShown: len(leaks)}}
-	if err := errors.Join(errs...); err != nil {
-		found.Failure = fmt.Sprintf("search for secrets: %v; begin again with a new file for -out", err)
-	}
-	return b.results.Add(fmt.Sprint("secrets ", len(b.results.ByName())), found)
 }
 
 // readPublicTexts returns an agent's log, outputs and metrics by name. After an error it returns those that it has.
