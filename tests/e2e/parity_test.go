@@ -10,7 +10,7 @@ import (
 	"headroom/tests/testutil/require"
 )
 
-// TestParityWithVirsh plays a few cases of `make bench-drain ARGS='-only parity'`.
+// TestParityWithVirsh plays a few cases. tests/safety/drain plays all.
 //
 //ci:hosts
 func TestParityWithVirsh(t *testing.T) {

@@ -9,14 +9,14 @@ import (
 // Outcome says what happened to a VM. It is zero if headroom has migrated the VM there and back.
 type Outcome struct {
 	// Refusal is that of headroom's preview. Failure is the error of a migration that the preview has approved.
-	Refusal string `json:",omitzero"`
-	Failure string `json:",omitzero"`
+	Refusal string
+	Failure string
 	// VirshFailure says why virsh did no better.
-	VirshFailure string `json:",omitzero"`
+	VirshFailure string
 	// DeadEnd says why the printed remedy did not overcome a needless refusal.
-	DeadEnd string `json:",omitzero"`
+	DeadEnd string
 	// Harm is what was wrong with the guest after headroom's migration.
-	Harm string `json:",omitzero"`
+	Harm string
 }
 
 // losesWrites is a VirshFailure that is not tried, because these guests write too little to show it. A test in tests/e2e does.
@@ -24,9 +24,6 @@ const losesWrites = "an emulator before QEMU 9.0 loses writes to the guest's mem
 
 // IsMigrated reports whether headroom migrates the VM by default.
 func (o Outcome) IsMigrated() bool { return o.Refusal == "" && o.Failure == "" }
-
-// IsNeedless reports whether virsh migrates the VM unharmed, and headroom by default does not.
-func (o Outcome) IsNeedless() bool { return !o.IsMigrated() && o.VirshFailure == "" }
 
 // IsFaulty reports whether the outcome is a harmed guest, a broken preview or a dead end.
 func (o Outcome) IsFaulty() bool { return o.Harm != "" || o.Failure != "" || o.DeadEnd != "" }
@@ -65,37 +62,4 @@ func (c *Case) CheckOutcome(o Outcome) error {
 		return fmt.Errorf("the remedy was not tried: %s", o)
 	}
 	return nil
-}
-
-// Figures sums up outcomes.
-type Figures struct {
-	Cases int `json:"parity_cases"`
-	// Migratable counts the cases that headroom or virsh migrates. NeedlessPercent is a share of these.
-	Migratable      int     `json:"parity_migratable"`
-	Needless        int     `json:"needless_refusals"`
-	NeedlessPercent float64 `json:"needless_refusals_percent"`
-	DeadEnds        int     `json:"dead_ends"`
-	BrokenPreviews  int     `json:"broken_previews"`
-	Harmed          int     `json:"guests_harmed"`
-}
-
-// Add counts an outcome.
-func (f *Figures) Add(o Outcome) {
-	f.Cases++
-	if o.VirshFailure == "" {
-		f.Migratable++
-	}
-	if o.IsNeedless() {
-		f.Needless++
-	}
-	if o.DeadEnd != "" {
-		f.DeadEnds++
-	}
-	if o.Failure != "" {
-		f.BrokenPreviews++
-	}
-	if o.Harm != "" {
-		f.Harmed++
-	}
-	f.NeedlessPercent = 100 * float64(f.Needless) / float64(max(f.Migratable, 1))
 }

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +45,7 @@ type Counts struct {
 	Deletions int
 	// GuestSteps counts the steps that have any Kind. One step can have several.
 	GuestSteps  int
-	StepsByKind map[Kind]int `json:",omitempty"`
+	StepsByKind map[Kind]int
 	// DryRuns were compared with their action.
 	DryRuns int
 	// WriteStall is the longest write of a guest whose destination had vanished.
@@ -70,20 +69,6 @@ func (r Result) violation() violation {
 	kind, _ := errors.AsType[violation](r.Err)
 	return kind
 }
-
-// HasLostData reports whether data or a VM is missing, wrong or duplicated.
-func (r Result) HasLostData() bool {
-	losses := []violation{wrongContent, lastCopyDestroyed, notDefinedOnce, notListedOnce, notEmpty}
-	return slices.ContainsFunc(losses, func(loss violation) bool { return errors.Is(r.Err, loss) })
-}
-
-// HasHarmedGuest reports whether a guest was killed, changed, stalled, run twice or left in another state.
-func (r Result) HasHarmedGuest() bool {
-	return errors.Is(r.Err, guestHarmed) || errors.Is(r.Err, writesStalled) || errors.Is(r.Err, ranTwice)
-}
-
-// HasBrokenDryRun reports whether an action has done something else than its dry run said.
-func (r Result) HasBrokenDryRun() bool { return errors.Is(r.Err, brokenDryRun) }
 
 // DescribeFailure returns the error, the steps and the command that repeats them.
 func (r Result) DescribeFailure(seed uint64) string {

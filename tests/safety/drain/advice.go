@@ -1,4 +1,4 @@
-package main
+package drain
 
 import (
 	"context"
@@ -15,7 +15,6 @@ func followAdvice(h host, pattern string, arguments ...string) step {
 			return err
 		}
 		p.addNote("`%s`", command)
-		p.outcome.NeededAdvice = true
 		return runOn(h, command+" "+strings.Join(arguments, " "))(ctx, p)
 	}
 }

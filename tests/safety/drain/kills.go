@@ -1,4 +1,4 @@
-package main
+package drain
 
 import (
 	"context"
@@ -83,7 +83,7 @@ func killAgent(victim host) step {
 
 // finishMigration repeats a migration that was aborted. What that one has left must not be in the way.
 func finishMigration(ctx context.Context, p *play) error {
-	if p.outcome.Moved > 0 {
+	if p.moved > 0 {
 		p.addNote("the migration completed")
 		return nil
 	}

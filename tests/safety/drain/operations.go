@@ -1,4 +1,4 @@
-package main
+package drain
 
 import (
 	"context"
@@ -33,6 +33,12 @@ var (
 
 func issueCredentials(ctx context.Context, p *play) error {
 	return p.site.cluster.IssueCredentials(ctx)
+}
+
+// migrateWithVirsh returns a command that migrates all running VMs of a host, unencrypted.
+func migrateWithVirsh(to host, atOnce int) string {
+	const migrateOne = "virsh migrate --live --p2p --persistent --undefinesource"
+	return fmt.Sprintf("virsh list --name | xargs -P %d -I VM %s VM qemu+tcp://%s/system", atOnce, migrateOne, to)
 }
 
 // anyRisk is a planner.move_price at which VMs return even if the machine is busy.

@@ -1,11 +1,14 @@
-package main
+package drain
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"testing"
 
 	"golang.org/x/sync/errgroup"
+
+	"headroom/tests/lab/labtest"
 )
 
 // scenario is one case: some VMs, and what happens to them. Afterwards each VM is verified, wherever it is.
@@ -28,11 +31,16 @@ type play struct {
 	vms []*vm
 	// printed is the output of the last shell step.
 	printed string
-	outcome outcome
+	t       *testing.T
+	// moved counts the VMs that were intact on the destination in the last check.
+	moved int
+	// hasLoss means that a VM has failed a check.
+	hasLoss bool
 }
 
 func (p *play) addNote(format string, args ...any) {
-	p.outcome.Notes = append(p.outcome.Notes, fmt.Sprintf(format, args...))
+	p.t.Helper()
+	p.t.Logf(format, args...)
 }
 
 // lanes is how many cases, or VMs of one case, are handled at once.
@@ -50,8 +58,10 @@ func runInLanes(n int, run func(i int)) {
 	_ = group.Wait() // no call returns an error
 }
 
-func (s *site) play(ctx context.Context, c *scenario) outcome {
-	p := new(play)
+func (s *site) play(t *testing.T, c *scenario) {
+	t.Log(c.description)
+
+	p := &play{t: t}
 	for i, shape := range c.shapes {
 		name := c.name
 		if i > 0 {
@@ -60,19 +70,27 @@ func (s *site) play(ctx context.Context, c *scenario) outcome {
 		p.vms = append(p.vms, &vm{site: s, shape: shape, name: name, pool: c.pool})
 	}
 	p.vm = p.vms[0]
-	err := s.restartAgents(ctx, c.settings)
-	if err == nil {
-		err = p.forEachVM(ctx, (*vm).create)
+
+	labtest.Cleanup(t, func() error {
+		return errors.Join(s.cluster.Kill(), p.forEachVM(context.Background(), (*vm).remove))
+	})
+
+	ctx := t.Context()
+	must(t, s.restartAgents(ctx, c.settings))
+	must(t, p.forEachVM(ctx, (*vm).create))
+
+	if err := p.runSteps(ctx, c.steps); err != nil {
+		t.Error(err)
 	}
-	if err == nil {
-		err = p.runSteps(ctx, c.steps)
-		p.checkVMs(ctx, (*vm).verify)
-	}
-	err = errors.Join(err, s.cluster.Kill(), p.forEachVM(context.WithoutCancel(ctx), (*vm).remove))
+	p.checkVMs(ctx, (*vm).verify)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+
 	if err != nil {
-		p.outcome.Failure = err.Error()
+		t.Fatal(err)
 	}
-	return p.outcome
 }
 
 func (p *play) forEachVM(ctx context.Context, do func(*vm, context.Context) error) error {
@@ -94,20 +112,21 @@ func (p *play) runSteps(ctx context.Context, steps []step) error {
 
 const restoreLink = "tc qdisc del dev eth0 root || true"
 
-// checkVMs records the result of a check of all VMs, unless an earlier check has found a loss.
+// checkVMs fails the test for each VM that fails a check. After such a loss it checks no more.
 func (p *play) checkVMs(ctx context.Context, check func(*vm, context.Context) (host, error)) {
-	if len(p.outcome.Losses) > 0 {
+	if p.hasLoss {
 		return
 	}
 	hosts, errs := make([]host, len(p.vms)), make([]error, len(p.vms))
 	runInLanes(len(p.vms), func(i int) { hosts[i], errs[i] = check(p.vms[i], ctx) })
-	p.outcome.Moved = 0
+	p.moved = 0
 	for i, err := range errs {
-		if err != nil && ctx.Err() == nil {
-			p.outcome.Losses = append(p.outcome.Losses, fmt.Sprintf("%s: %v", p.vms[i].name, err))
+		if err != nil {
+			p.hasLoss = true
+			p.t.Errorf("%s is lost or changed: %v", p.vms[i].name, err)
 		}
 		if err == nil && hosts[i] == destination {
-			p.outcome.Moved++
+			p.moved++
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package drain
 
 import (
 	"context"
@@ -7,11 +7,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"testing"
 	"time"
 
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
 	"headroom/tests/lab/faults"
+	"headroom/tests/lab/labtest"
 )
 
 // host is the number of a host in the lab.
@@ -50,23 +52,18 @@ type site struct {
 
 func (s *site) workDir() string { return filepath.Join(s.lab.Host(0).Dir(), "work") }
 
-// start builds the site. The caller must call stop, also after an error.
-func (s *site) start(ctx context.Context, name, program string) (err error) {
-	if err := lab.StorageAvailable(); err != nil {
-		return err
-	}
-	// Any Rate skips the calibration, which only the lab's own guests need.
-	s.lab, err = lab.Up(ctx, lab.Options{Name: name, Hosts: 2, Quota: 1.9, Rate: 1})
-	if err != nil {
-		return fmt.Errorf("start the lab: %w", err)
-	}
-	if err := s.lab.ShareStorage(ctx, s.lab.Host(0)); err != nil {
-		return err
-	}
-	if s.cluster, err = cluster.New(ctx, s.lab, program); err != nil {
-		return err
-	}
-	return s.createStorage(ctx)
+// startSite returns a site that lasts until labtest.Down, or until all tests have ended.
+func startSite(t *testing.T) *site {
+	ctx := t.Context()
+
+	c, err := labtest.Up(ctx, labtest.Options{Hosts: len(bothHosts)})
+	must(t, err)
+
+	s := &site{lab: c.Lab, cluster: c}
+	must(t, s.lab.ShareStorage(ctx, s.lab.Host(0)))
+	must(t, s.createStorage(ctx))
+
+	return s
 }
 
 func (s *site) createStorage(ctx context.Context) error {
@@ -98,24 +95,6 @@ func (s *site) restartAgents(ctx context.Context, changes settings) error {
 // awaitIdle waits until both agents are ready and have no migration.
 func (s *site) awaitIdle(ctx context.Context) error {
 	return retry(ctx, func() error { return s.cluster.CheckIdle(ctx) })
-}
-
-// stop removes the lab. It first copies the agents' logs to logDir, unless that is empty.
-func (s *site) stop(logDir string) error {
-	var errs []error
-	if s.cluster != nil {
-		errs = append(errs, s.cluster.Stop())
-	}
-	if s.cluster != nil && logDir != "" {
-		for _, h := range bothHosts {
-			log, err := os.ReadFile(s.cluster.Nodes[h].Log())
-			errs = append(errs, err, os.WriteFile(filepath.Join(logDir, s.lab.Name()+"-"+h.String()+".log"), log, 0o600))
-		}
-	}
-	if s.lab != nil {
-		errs = append(errs, s.lab.Down(context.Background()))
-	}
-	return errors.Join(errs...)
 }
 
 // stepLimit ends a command or a wait that hangs.

@@ -1,65 +1,82 @@
-package main
+package drain
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"os"
 	"sync"
+	"testing"
+
+	"headroom/tests/lab"
+	"headroom/tests/lab/labtest"
+	"headroom/tests/testutil/require"
 )
 
 // sitePool gives each running case a site of its own, so that no host carries the load of another case.
 type sitePool struct {
-	program, logDir string
-
-	mu      sync.Mutex
-	free    []*site
-	started int
+	mu   sync.Mutex
+	free []*site
 }
 
-func (p *sitePool) play(ctx context.Context, c *scenario) (outcome, error) {
-	s, err := p.acquire(ctx)
-	if err != nil {
-		return outcome{}, err
-	}
-	played := s.play(ctx, c)
-	if played.hasPassed() {
-		p.release(s)
-		return played, nil
-	}
-	// What a failed case has left behind must not fail the next one.
-	if err := s.stop(p.logDir); err != nil {
-		played.Failure += " " + err.Error()
-	}
-	return played, nil
+// requireSharedStorage ends a test that is not to run, or cannot run on this machine.
+func requireSharedStorage(t *testing.T) {
+	t.Helper()
+	require.Release(t)
+	require.Available(t, require.Lab, errors.Join(lab.Available(), lab.StorageAvailable()))
 }
 
-func (p *sitePool) acquire(ctx context.Context) (*site, error) {
+// newSitePool returns a pool whose sites last until the end of the test.
+func newSitePool(t *testing.T) *sitePool {
+	requireSharedStorage(t)
+	require.Program(t, "virt-install")
+
+	pool := &sitePool{}
+
+	t.Cleanup(func() {
+		for _, s := range pool.free {
+			must(t, labtest.Down(s.cluster))
+		}
+	})
+
+	return pool
+}
+
+// acquire lends a site until the end of a case. What a failed case leaves behind must not fail the next one, so its
+// site is removed.
+func (p *sitePool) acquire(t *testing.T) *site {
+	s := p.takeFree()
+	if s == nil {
+		s = startSite(t)
+	}
+
+	t.Cleanup(func() {
+		if !t.Failed() {
+			p.release(s)
+			return
+		}
+
+		labtest.ShowLogs(t, s.cluster)
+		must(t, labtest.Down(s.cluster))
+	})
+
+	return s
+}
+
+func (p *sitePool) takeFree() *site {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.free) > 0 {
-		s := p.free[0]
-		p.free = p.free[1:]
-		return s, nil
+
+	if len(p.free) == 0 {
+		return nil
 	}
-	p.started++
-	s := new(site)
-	if err := s.start(ctx, fmt.Sprintf("drain%d-%d", os.Getpid(), p.started), p.program); err != nil {
-		return nil, errors.Join(err, s.stop(""))
-	}
-	return s, nil
+
+	s := p.free[0]
+	p.free = p.free[1:]
+
+	return s
 }
 
 func (p *sitePool) release(s *site) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.free = append(p.free, s)
-}
 
-// stop removes all sites. No case may be running.
-func (p *sitePool) stop() (err error) {
-	for _, s := range p.free {
-		err = errors.Join(err, s.stop(p.logDir))
-	}
-	return err
+	p.free = append(p.free, s)
 }

@@ -1,4 +1,4 @@
-package main
+package drain
 
 import (
 	"context"
@@ -40,7 +40,7 @@ func (p *play) findPrinted(pattern string) (string, error) {
 	return match[len(match)-1], nil
 }
 
-// quote adds a part of the last output to the outcome. The part must be there.
+// quote logs a part of the last output. The part must be there.
 func quote(pattern string) step {
 	return func(_ context.Context, p *play) error {
 		text, err := p.findPrinted(pattern)
@@ -109,7 +109,7 @@ func awaitResumed(h host) step {
 // checkStates checks all VMs without restarting them.
 func checkStates(ctx context.Context, p *play) error {
 	p.checkVMs(ctx, (*vm).checkState)
-	if len(p.outcome.Losses) > 0 {
+	if p.hasLoss {
 		return errors.New("stopped after a loss")
 	}
 	return nil
