@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 )
 
-// recording has replies of Ceph 20.2.4 in the stretch layouts of `make bench-storage`, with only some fields of the metadata.
+// recording has replies of Ceph 20.2.4 in the stretch layouts of tests/safety/storage, with only some fields of the metadata.
 // Each of the hosts h0 to h3 has an OSD and a monitor. h0 and h1 are one site.
 type recording struct {
 	Status          Status          `json:"status"`

@@ -1,15 +1,12 @@
-// Package cephsite is a lab with real Ceph and real agents, for its own tests and for make bench-storage.
+// Package cephsite is a lab with real Ceph and real agents, for its own tests and for tests/safety/storage.
 //
-// Begin at [Start].
+// Make a [Site] from a cluster of package labtest, and call [Site.StartCeph].
 package cephsite
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"headroom/tests/lab"
@@ -17,13 +14,7 @@ import (
 	"headroom/tests/lab/cluster"
 )
 
-const (
-	imageMiB = 32
-	// quotaCores is far more than the guests use. With a quota, an agent does not take the other hosts' work for its host's own.
-	quotaCores = 1.9
-)
-
-var startedSites atomic.Int64
+const imageMiB = 32
 
 // Site is a lab whose agents are prepared.
 type Site struct {
@@ -33,23 +24,6 @@ type Site struct {
 
 	guests int
 }
-
-// Start creates a lab, but starts neither Ceph nor the agents. program is the path of headroom.
-func Start(ctx context.Context, program string, hosts int) (*Site, error) {
-	// Any Rate skips the calibration, which only demand scripts need.
-	l, err := lab.Up(ctx, lab.Options{Name: fmt.Sprintf("ceph%d-%d", os.Getpid(), startedSites.Add(1)), Hosts: hosts, Quota: quotaCores, Rate: 1})
-	if err != nil {
-		return nil, fmt.Errorf("start the lab: %w", err)
-	}
-	agents, err := cluster.New(ctx, l, program)
-	if err != nil {
-		return nil, errors.Join(err, l.Down(context.WithoutCancel(ctx)))
-	}
-	return &Site{Cluster: agents}, nil
-}
-
-// Close removes the site.
-func (s *Site) Close() error { return errors.Join(s.Kill(), s.Lab.Down(context.Background())) }
 
 // StartCeph starts a cluster, and connects all hosts to it. By default the last host has the monitor and one OSD.
 func (s *Site) StartCeph(ctx context.Context, o ceph.Options) (err error) {

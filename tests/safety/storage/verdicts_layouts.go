@@ -1,4 +1,4 @@
-package main
+package storage
 
 import "headroom/tests/e2e/cephsite"
 
@@ -31,7 +31,7 @@ const (
 // layout is a case. The VM's pool has size 3 and min_size 2, unless setup changes that.
 type layout struct {
 	name string
-	// isSafe is the expectation. A client that disagrees fails the benchmark.
+	// isSafe is the expectation. A client that disagrees fails the test.
 	isSafe bool
 	setup  string
 	// inUse is what the client writes to beside the VM's pool. Only the operator knows that.

@@ -1,14 +1,14 @@
-package main
+package storage
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -60,6 +60,7 @@ func prepareVerdictSite(ctx context.Context, s *cephsite.Site, isStretched bool)
 // layoutPlay is one layout on the site.
 type layoutPlay struct {
 	layout
+	t         *testing.T
 	site      *cephsite.Site
 	isStopped [verdictHosts]bool // by OSD
 	// isMonitorStopped is only used in stretch mode.
@@ -247,7 +248,7 @@ func (p *layoutPlay) followRemedies(ctx context.Context, command rebootCommand) 
 	var added []string
 	for {
 		allows, output, err := command(ctx, slices.Concat(p.flags, strings.Fields(strings.Join(added, " "))))
-		log.Printf("%s %v:\n%s", p.name, added, output)
+		p.t.Logf("%v:\n%s", added, output)
 		if err == nil && !allows && !strings.HasSuffix(output, "exit code 5") {
 			err = fmt.Errorf("neither an approval nor a refusal: %s", output)
 		}
