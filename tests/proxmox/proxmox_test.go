@@ -59,7 +59,7 @@ func startCluster(t *testing.T) *Cluster {
 	return c
 }
 
-// TestSituations plays a few situations. `make bench-managers` plays all.
+// TestSituations plays a few situations. A release plays all.
 func TestSituations(t *testing.T) {
 	c := startCluster(t)
 	wanted := regexp.MustCompile(*situations)

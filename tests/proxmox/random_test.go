@@ -16,7 +16,7 @@ var (
 	traces    = flag.Bool("trace", false, "print each random cluster, and all that happens on it")
 )
 
-// TestRandomClusters plays a few clusters. `make bench-managers` plays many.
+// TestRandomClusters plays a few clusters. A release plays many.
 func TestRandomClusters(t *testing.T) {
 	trace := io.Discard
 	if *traces {

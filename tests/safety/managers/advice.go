@@ -1,4 +1,4 @@
-package main
+package managers
 
 import (
 	"context"
@@ -7,7 +7,10 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"testing"
 	"time"
+
+	"headroom/tests/testutil"
 )
 
 // adviceCase is a guest that headroom does not move, and gives advice about.
@@ -125,54 +128,8 @@ var adviceCases = []adviceCase{
 		[]string{"incus config unset cluster.rebalance.interval"}},
 }
 
-// advicePrefix precedes the name of a case for -match.
-const advicePrefix = "advice: "
-
 // caseLimit is the longest time for a case, so that one which hangs leaves time for the others.
 const caseLimit = 10 * time.Minute
-
-// followAdvice is the part "advice". It counts the guests that are off or gone after an administrator has done what headroom says.
-//
-// KVM has crashed emulated machines on which two guests ran, so the pair's guest is paused meanwhile. It keeps its process and
-// its UUID, and a command that strikes it still shows.
-func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
-	counts, err := p.from.WaitTinyCount(ctx, p.guest, 0)
-	if err == nil {
-		err = p.from.RunQuietly(ctx, "incus pause "+p.guest)
-	}
-	if err != nil {
-		return r, err
-	}
-	var table strings.Builder
-	table.WriteString("| guest | commands suggested | result | afterwards |\n| --- | --: | --- | --- |\n")
-	r.Figures = map[string]float64{}
-	for _, c := range adviceCases {
-		if !p.match.MatchString(advicePrefix+c.name) || ctx.Err() != nil {
-			continue
-		}
-		begun := time.Now()
-		cells, errCase := p.followCase(ctx, c, r.Figures)
-		if errCase != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", c.name, errCase))
-		}
-		fmt.Fprintf(os.Stderr, "%s | %s | %.0f s | %v\n", c.name, cells, time.Since(begun).Seconds(), errCase)
-		if errors.Is(errCase, errMachineLost) {
-			return result{}, err // no figure: it would be of a few cases only
-		}
-		fmt.Fprintf(&table, "| %s | %s |\n", c.name, cells)
-		// The instance may be gone.
-		_ = p.from.RunQuietly(ctx, `incus delete --force x
-			while [ $SECONDS -lt 90 ] && { headroom vms --json; headroom status --json; } | grep -q '"name": *"x"'; do sleep 2; done`)
-	}
-	if errResume := p.resumeGuest(ctx, counts[len(counts)-1]); errResume != nil {
-		r.Figures["advice_harmed"]++
-		err = errors.Join(err, fmt.Errorf("the paused VM does not continue its work: %w", errResume))
-	}
-	r.Sections = []section{{"Advice on Incus", "Each command that headroom suggests for a guest is run as printed, " +
-		"except that `incus stop` gets `--force`. Afterwards Incus must report that guest as running; a VM's firmware halts at once. " +
-		"Another VM on the same host is paused meanwhile: it must stay paused, and continue its work when it is resumed.", table.String()}}
-	return r, err
-}
 
 // resumeGuest ends the pause of the pair's guest, and returns an error unless that counts on.
 func (p *pair) resumeGuest(ctx context.Context, before int) error {
@@ -188,25 +145,26 @@ func (p *pair) resumeGuest(ctx context.Context, before int) error {
 	return err
 }
 
-// followCase adds to the figures, and returns the cells of its row.
-func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]float64) (string, error) {
+// followCase returns an error if the advice was wrong or has harmed a guest.
+func (p *pair) followCase(t *testing.T, c adviceCase) error {
+	ctx := t.Context()
 	head := "other=" + p.to.Name() + "; " + scriptHead + adviceHead
 	limited, cancel := context.WithTimeout(ctx, caseLimit)
 	defer cancel()
 	if err := p.from.RunQuietly(limited, head+c.prepare); err != nil {
-		return " | NOT MADE | ", errors.Join(err, p.checkMachines(ctx))
+		return errors.Join(err, p.checkMachines(ctx))
 	}
 	out, err := p.from.Run(limited, head+c.script)
-	fmt.Fprint(os.Stderr, out)
+	t.Log(out)
 	if err == nil {
 		err = p.acceptFindings(limited, head, out)
 	}
 
 	effect := adviceEffect{output: out, errScript: err, isRunning: p.isRunning(ctx, "x"), isOtherPaused: p.isPaused(ctx, p.guest)}
 	if errLost := p.checkMachines(ctx); errLost != nil {
-		return " | NOT JUDGED | ", errors.Join(err, errLost)
+		return errors.Join(err, errLost)
 	}
-	return c.judgeEffect(effect, figures)
+	return c.judgeEffect(effect)
 }
 
 var acceptCommand = regexp.MustCompile("run `(headroom accept [^`]*)` on (\\S+)")
@@ -237,33 +195,22 @@ type adviceEffect struct {
 	isRunning, isOtherPaused bool
 }
 
-// judgeEffect adds to the figures, and returns the cells of the case's row. It fails if the advice was wrong or has harmed a guest.
-func (c adviceCase) judgeEffect(e adviceEffect, figures map[string]float64) (string, error) {
+// judgeEffect returns an error if the advice was wrong or has harmed a guest.
+func (c adviceCase) judgeEffect(e adviceEffect) error {
 	named := namedCommand.FindAllString(e.output, -1)
-	figures["advice_followed"] += float64(len(named))
+	errs := []error{e.errScript, c.checkNamed(named)}
 
-	verdict := "right"
-	errAdvice := errors.Join(e.errScript, c.checkNamed(named))
-	if errAdvice != nil {
-		verdict = "WRONG"
-	}
-
-	var harms []error
-	state := "runs"
 	if !e.isRunning {
-		state = "IS OFF OR GONE"
-		harms = append(harms, errors.New("the guest is off or gone"))
+		errs = append(errs, errors.New("the guest is off or gone"))
 	}
 	if !e.isOtherPaused {
-		state += "; THE OTHER VM IS NOT AS IT WAS"
-		harms = append(harms, errors.New("the other VM is no longer paused"))
+		errs = append(errs, errors.New("the other VM is no longer paused"))
 	}
-	figures["advice_harmed"] += float64(len(harms))
 
-	return fmt.Sprintf("%d | %s | %s", len(named), verdict, state), errors.Join(errAdvice, errors.Join(harms...))
+	return errors.Join(errs...)
 }
 
-var errMachineLost = errors.New("a machine has crashed, which says nothing about the advice: run the part again")
+var errMachineLost = errors.New("a machine has crashed, which says nothing about the advice: run the test again")
 
 // checkMachines returns errMachineLost unless both machines answer.
 func (p *pair) checkMachines(ctx context.Context) error {
@@ -304,7 +251,7 @@ func (p *pair) isPaused(ctx context.Context, name string) bool {
 // readClearing returns the commands with which the guide clears the QEMU that a failed move has left.
 func readClearing(vm string) (string, error) {
 	const guide = "docs/guide/incus.md"
-	text, err := os.ReadFile(guide)
+	text, err := os.ReadFile(testutil.CheckoutPath(guide))
 	_, about, _ := strings.Cut(string(text), "## After a failed migration")
 	commands := regexp.MustCompile(`(?m)^    sudo .*\n`).FindAllString(about, -1)
 	if len(commands) == 0 {

@@ -1,18 +1,18 @@
-package main
+package managers
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
-	"strings"
+	"testing"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/tests/machines"
+	"headroom/tests/testutil"
 )
 
 // fault is a daemon that is killed during a move. systemd starts it again.
@@ -50,41 +50,25 @@ const countRequests = agentRequests + " | grep -a method=POST | wc -l"
 
 // pair is the two members. The guest is on from.
 type pair struct {
-	*options
+	release  machines.Release
+	group    *machines.Group
 	from, to *machines.Machine
 	guest    string
-	// moves are those of the part "incus" so far.
-	moves []move
-	// replaceMachines begins anew with two other machines.
-	replaceMachines func(context.Context) error
-}
-
-// incusCluster is started by the first part that needs it.
-type incusCluster struct {
-	group *machines.Group
-	pair  *pair
-	err   error // of the start
-}
-
-func (c *incusCluster) startMachines(ctx context.Context, o *options) (*pair, error) {
-	if c.pair == nil {
-		c.pair = &pair{options: o, replaceMachines: c.replaceMachines}
-		c.err = c.replaceMachines(ctx)
-	}
-	return c.pair, c.err
+	// crashes counts how often the machines were replaced after a kernel's panic.
+	crashes int
 }
 
 // replaceMachines stops the pair's machines, if it has any, and gives it a new cluster with a guest.
-func (c *incusCluster) replaceMachines(ctx context.Context) error {
-	if err := c.stopMachines(); err != nil {
+func (p *pair) replaceMachines(ctx context.Context) error {
+	if err := p.stopMachines(); err != nil {
 		return err
 	}
-	p := c.pair
-	g, err := machines.Up(ctx, machines.Release(p.release), machines.Release(p.release))
+	g, err := machines.Up(ctx, p.release, p.release)
 	if err != nil {
 		return err
 	}
-	c.group, p.from, p.to, p.guest = g, g.Machine(1), g.Machine(2), "web"
+	p.group, p.from, p.to, p.guest = g, g.Machine(1), g.Machine(2), "web"
+	deb := testutil.CheckoutPath("dist/headroom.deb")
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, logRequests), p.to.RunQuietly(ctx, logRequests))
@@ -92,7 +76,7 @@ func (c *incusCluster) replaceMachines(ctx context.Context) error {
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, writeFirmware), p.to.RunQuietly(ctx, writeFirmware))
 		},
-		g.FormIncusCluster, func(ctx context.Context) error { return g.Install(ctx, p.deb) }, g.JoinAgents,
+		g.FormIncusCluster, func(ctx context.Context) error { return g.Install(ctx, deb) }, g.JoinAgents,
 		func(ctx context.Context) error { return p.from.LaunchTinyGuest(ctx, p.guest, "") }, p.from.WaitReady,
 		func(ctx context.Context) error { return p.from.RunQuietly(ctx, importBusyImage) },
 	} {
@@ -103,59 +87,31 @@ func (c *incusCluster) replaceMachines(ctx context.Context) error {
 	return nil
 }
 
-func (c *incusCluster) stopMachines() error {
-	if c.group == nil {
+func (p *pair) stopMachines() error {
+	if p.group == nil {
 		return nil
 	}
-	g := c.group
-	c.group = nil
+	g := p.group
+	p.group = nil
 	return g.Down()
 }
 
-// measureCalm is the part "calm".
-func (p *pair) measureCalm(ctx context.Context) (result, error) {
-	own, ofOthers, err := p.countCalls(ctx)
-	if err = cmp.Or(err, p.runCommands(ctx)); err != nil {
-		return result{}, err
-	}
-	container, err := p.measureContainer(ctx)
-	return result{Figures: map[string]float64{"incus_calls_per_minute": float64(own), "incus_calls_of_other_members": float64(ofOthers)},
-		Sections: []section{{"Calls to Incus", "API requests that an idle member with one VM receives in a minute.",
-			fmt.Sprintf("| from its agent | from the other member |\n| --: | --: |\n| %d | %d |\n", own, ofOthers)}, container}}, err
-}
-
-// measureMigrations is the part "incus".
-func (p *pair) measureMigrations(ctx context.Context) (result, error) {
-	if err := p.avoidFirstCPU(ctx); err != nil {
-		return result{}, err
-	}
-
-	played, err := p.playSettings(ctx)
-	if err == nil { // the faults of incusd come last, because they may leave Incus unable to go on
-		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.migrations), agentFaults, incusdFaults))
-	}
-
-	return result{Figures: countMoves(p.moves), Sections: []section{played, {"Incus", "Each row is one migration of a guest with its disk, " +
-			"timed until both agents have finished it. An orphaned QEMU process is removed with the commands in the guide.", formatMoves(p.moves)}}},
-		errors.Join(judgeMoves(p.moves), err)
-}
-
-// avoidFirstCPU is not part of the cluster's setup, because the part "advice" pins a VM to that CPU.
+// avoidFirstCPU is not part of the cluster's setup, because TestIncusAdvice pins a VM to that CPU.
 func (p *pair) avoidFirstCPU(ctx context.Context) error {
 	return errors.Join(p.from.RunQuietly(ctx, machines.AvoidFirstCPUOnIncus), p.to.RunQuietly(ctx, machines.AvoidFirstCPUOnIncus))
 }
 
 // printLogs keeps the evidence of a failure, which would otherwise end with the machines.
-func (p *pair) printLogs(ctx context.Context) {
+func (p *pair) printLogs(t *testing.T) {
 	const script = `dmesg | tail -n 20; tail -n 20 /var/log/incus/*/qemu.log*
 		grep -av level=debug /var/log/incus/incus.log | tail -n 20; journalctl -u headroom -n 20`
 
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
 	for _, member := range []*machines.Machine{p.from, p.to} {
 		logs, _ := member.Run(ctx, script) // a crashed machine has none
-		fmt.Fprintf(os.Stderr, "logs of %s:\n%s", member.Name(), logs)
+		t.Logf("logs of %s:\n%s", member.Name(), logs)
 	}
 }
 
@@ -171,67 +127,36 @@ func (p *pair) countCalls(ctx context.Context) (own, ofOthers int, err error) {
 	return own, ofOthers, nil
 }
 
-// moveGuests moves the guest once for each fault.
-func (p *pair) moveGuests(ctx context.Context, faults []fault) error {
-	for i, f := range faults {
-		if f.daemon != "" && !p.match.MatchString(f.String()) {
-			continue
-		}
-		err := p.moveDespiteCrashes(ctx, f)
-		if err == nil && f.daemon == "incus" && i < len(faults)-1 {
-			err = p.replaceGuest(ctx)
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err) // the stand-in may play for a long time yet
-			p.printLogs(ctx)
-			return fmt.Errorf("move with %v killed: %w", f, err)
-		}
-	}
-	return nil
-}
-
 // mostCrashes is how often the machines are replaced in one run.
 const mostCrashes = 3
 
 // moveDespiteCrashes makes a move again on new machines if a kernel has panicked, as KVM on an emulated processor sometimes
-// does. That takes the guest with it whoever moves it, so the move counts as a crash and as nothing else.
-func (p *pair) moveDespiteCrashes(ctx context.Context, f fault) error {
+// does. That takes the guest with it whoever moves it, so the move is not judged.
+func (p *pair) moveDespiteCrashes(t *testing.T, f fault) (move, error) {
+	ctx := t.Context()
+
 	for {
 		m := move{fault: f}
 		err := p.moveGuest(ctx, &m)
+
 		crash := cmp.Or(p.from.FindKernelPanic(), p.to.FindKernelPanic())
 		if crash == "" {
-			if m.outcome != "" {
-				p.moves = append(p.moves, m)
-			}
-			return err
+			return m, err
 		}
 
-		fmt.Fprintln(os.Stderr, crash)
-		crash, _, _ = strings.Cut(crash, "\n")
-		if countMoves(p.moves)[crashedMachines] >= mostCrashes {
-			return errors.Join(fmt.Errorf("too many machines have crashed, so run the part again: %s", crash), err)
+		t.Log(crash)
+		p.crashes++
+		if p.crashes > mostCrashes {
+			return move{}, errors.Join(errors.New("too many machines have crashed, so run the test again"), err)
 		}
-		p.moves = append(p.moves, move{fault: f, crash: strings.TrimSpace(crash)})
 
 		if err := p.replaceMachines(ctx); err != nil {
-			return fmt.Errorf("replace a crashed machine: %w", err)
+			return move{}, fmt.Errorf("replace a crashed machine: %w", err)
 		}
 		if err := p.avoidFirstCPU(ctx); err != nil {
-			return err
+			return move{}, err
 		}
 	}
-}
-
-// runCommands runs the commands that must work on every platform.
-func (p *pair) runCommands(ctx context.Context) error {
-	for _, command := range []string{"doctor", "cluster", "plan", "explain web", "rules", "place --like web", "capacity", "drain --dry-run", "report"} {
-		out, err := p.from.Run(ctx, "headroom "+command)
-		if fmt.Fprintf(os.Stderr, "$ headroom %s\n%s", command, out); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // importBusyImage makes the image of a container whose only process is a shell in a loop.
@@ -242,20 +167,6 @@ const importBusyImage = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy && 
 
 // containerOptions follow `incus launch busy NAME`.
 const containerOptions = " --quiet --no-profiles --storage local --target $HOSTNAME -c security.privileged=true"
-
-// measureContainer measures how a busy container changes the demand and the capacity of its host.
-func (p *pair) measureContainer(ctx context.Context) (section, error) {
-	before, err := p.from.Status(ctx)
-	if err := cmp.Or(err, p.from.RunQuietly(ctx, "incus launch busy busy"+containerOptions+" && sleep 60")); err != nil {
-		return section{}, err
-	}
-	after, err := p.from.Status(ctx)
-	out := section{"A container", "The cores that guests demand, of those available to them, " +
-		"before and one minute after a container starts to use a whole CPU.",
-		fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f of %.2f | %.2f of %.2f |\n",
-			before.Host.DemandCores, before.Host.CPUCores, after.Host.DemandCores, after.Host.CPUCores)}
-	return out, cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
-}
 
 // moveGuest moves the guest once with the fault of m, and records in m what happens.
 func (p *pair) moveGuest(ctx context.Context, m *move) error {
@@ -296,7 +207,6 @@ func (p *pair) moveGuest(ctx context.Context, m *move) error {
 		m.leftover = &leftover{hasAlarm: p.awaitLeftoverAlarm(ctx)}
 		err = p.clearLeftover(ctx, m.leftover)
 	}
-	fmt.Fprint(os.Stderr, m.formatRow(), m.reason, "\n")
 	return err
 }
 
@@ -346,8 +256,7 @@ func (p *pair) findGuest(ctx context.Context, m *move, before int) (left int, er
 	switch {
 	case err != nil || !isRunning:
 		m.isLost = true
-		fmt.Fprintln(os.Stderr, "the guest does not count on:", err)
-		p.printLogs(ctx)
+		m.lossCause = err
 	case counts[len(counts)-1] <= before || m.hasMoved() && slices.Contains(counts, 0) && counts[0] != 0:
 		m.isCold = true
 	}
@@ -379,7 +288,6 @@ func (p *pair) replaceGuest(ctx context.Context) (err error) {
 		if err = cmp.Or(err, p.from.LaunchTinyGuest(ctx, p.guest, "")); err == nil {
 			return p.from.RunQuietly(ctx, awaitHeartbeats+scriptHead+"says '1 of 1 host' doctor "+p.guest)
 		}
-		fmt.Fprintln(os.Stderr, "no new guest yet:", err)
 	}
 	return err
 }

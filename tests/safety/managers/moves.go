@@ -1,4 +1,4 @@
-package main
+package managers
 
 import (
 	"errors"
@@ -6,13 +6,9 @@ import (
 	"time"
 )
 
-const crashedMachines = "crashed_machines"
-
 // move is what was seen of one migration on Incus.
 type move struct {
 	fault fault
-	// crash is the panic of a machine's kernel. Nothing else is known then, and the move is made again.
-	crash string
 
 	outcome, reason string
 	took            time.Duration
@@ -23,7 +19,9 @@ type move struct {
 	hasLeakedLease bool
 	// isLost: the guest has stopped counting. isCold: it has begun again at 0.
 	isLost, isCold bool
-	leftover       *leftover
+	// lossCause is nil if Incus itself says that the guest does not run.
+	lossCause error
+	leftover  *leftover
 }
 
 // leftover is a QEMU of the guest on the member where the guest does not run.
@@ -37,17 +35,13 @@ func (m *move) hasMoved() bool { return m.outcome == "moved" }
 
 // judgeMove returns an error for each promise of the guide that the move has broken.
 func (m *move) judgeMove() error {
-	if m.crash != "" {
-		return nil
-	}
-
 	var failures []error
 	failIf := func(isBroken bool, text string) {
 		if isBroken {
 			failures = append(failures, errors.New(text))
 		}
 	}
-	failIf(m.isLost, "the guest is lost")
+	failIf(m.isLost, fmt.Sprintf("the guest is lost: %v", m.lossCause))
 	failIf(m.isCold, "the guest was restarted")
 	failIf(m.requests > 1, "the migration was requested more than once")
 	failIf(m.hasLeakedLease, "a lease is left")
@@ -62,54 +56,6 @@ func (m *move) judgeMove() error {
 		failIf(m.leftover.isGuestHarmed, "the guide's commands for the QEMU that is left have stopped the guest")
 	}
 	return errors.Join(failures...)
-}
-
-func judgeMoves(moves []move) error {
-	var failures []error
-	for _, m := range moves {
-		if err := m.judgeMove(); err != nil {
-			failures = append(failures, fmt.Errorf("move with %v killed: %w", m.fault, err))
-		}
-	}
-	return errors.Join(failures...)
-}
-
-func countMoves(moves []move) map[string]float64 {
-	figures := map[string]float64{"incus_migrations": 0, "incus_faults": 0, "lost_vms": 0, "cold_moves": 0, "double_orders": 0, "leaked_leases": 0,
-		crashedMachines: 0}
-	count := func(name string, applies bool) {
-		if applies {
-			figures[name]++
-		}
-	}
-
-	for _, m := range moves {
-		count(crashedMachines, m.crash != "")
-		count("incus_migrations", m.fault.daemon == "" && m.hasMoved())
-		count("incus_faults", m.fault.daemon != "" && m.isFaultInTime)
-		count("lost_vms", m.isLost)
-		count("cold_moves", m.isCold)
-		count("leaked_leases", m.hasLeakedLease)
-		count("leftovers_cleared", m.leftover != nil && m.leftover.isCleared)
-		count("leftovers_harmed", m.leftover != nil && m.leftover.isGuestHarmed)
-		figures["double_orders"] += float64(max(0, m.requests-1))
-	}
-	return figures
-}
-
-func formatMoves(moves []move) string {
-	table := "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"
-	for _, m := range moves {
-		table += m.formatRow()
-	}
-	return table
-}
-
-func (m *move) formatRow() string {
-	if m.crash != "" {
-		return fmt.Sprintf("| %v | none: %s | | made again on new machines |\n", m.fault, m.crash)
-	}
-	return fmt.Sprintf("| %v | %s | %.0f | %v |\n", m.fault, m.outcome, m.took.Seconds(), m.leftover)
 }
 
 func (l *leftover) String() string {

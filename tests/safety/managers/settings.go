@@ -1,11 +1,4 @@
-package main
-
-import (
-	"context"
-	"fmt"
-	"os"
-	"strings"
-)
+package managers
 
 // setting is something that an administrator does in Incus, and what headroom must say and do then.
 type setting struct {
@@ -43,7 +36,7 @@ var settings = []setting{
 		incus project create shop -c features.images=false -c restricted=true -c restricted.cluster.groups=eu \
 			-c restricted.cluster.target=allow -c restricted.virtual-machines.lowlevel=allow
 		incus profile show default | incus profile edit default --project shop
-		incus pause web # one guest runs at a time, as in the part "advice"
+		incus pause web # one guest runs at a time, as in TestIncusAdvice
 		incus launch --quiet tiny db --vm --project shop` + withoutBoot + `
 		says 'project shop keeps it in the cluster groups eu' doctor shop_db
 		says 'cluster groups eu' migrate shop_db --to $other --wait
@@ -58,25 +51,4 @@ var settings = []setting{
 		incus move web --target $HOSTNAME
 		says 'web +running' vms
 		says '1 of 1 host' doctor web`},
-}
-
-// playSettings stops at the first that goes wrong, because the cluster is then not as the next one expects it.
-func (p *pair) playSettings(ctx context.Context) (_ section, err error) {
-	var table strings.Builder
-	table.WriteString("| situation | result |\n| --- | --- |\n")
-	for _, s := range settings {
-		if err != nil || !p.match.MatchString(s.name) {
-			continue
-		}
-		out, errRun := p.from.Run(ctx, "other="+p.to.Name()+"; "+scriptHead+s.script)
-		verdict := "right"
-		if fmt.Fprint(os.Stderr, out); errRun != nil {
-			verdict, err = "WRONG", fmt.Errorf("%s: %w", s.name, errRun)
-			fmt.Fprintln(os.Stderr, err) // the stand-in may play for a long time yet
-		}
-		fmt.Fprintf(&table, "| %s | %s |\n", s.name, verdict)
-	}
-	return section{"Incus settings and manual operations",
-		"The result is \"right\" if `headroom doctor`, `migrate` and `migrations` give the expected output and have the expected effect.",
-		table.String()}, err
 }
