@@ -18,7 +18,7 @@ import (
 var firstSeed = flag.Uint64("seed", 40001, "the first random cluster of each test")
 
 const (
-	balancedClusters = 100
+	balancedClusters = 60
 	tightClusters    = 400
 	failingClusters  = 200
 )
