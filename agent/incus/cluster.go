@@ -14,6 +14,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/internal/ha"
+	"headroom/internal/tested"
 	"headroom/planner"
 )
 
@@ -236,7 +237,7 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 		return []platform.Finding{{Check: check, Grade: platform.GradeFail, What: err.Error()}}
 	}
 	out := []platform.Finding{{Check: check, Grade: platform.GradeOK, What: fmt.Sprintf("%s, version %s, member %s", m.socket, info.Version, info.Node)}}
-	out = append(out, safety.NoteUntested("Incus", info.Version, lastKnownVersion)...)
+	out = append(out, platform.NoteUntested(tested.Incus, info.Version)...)
 	if c, _ := m.cluster.Last(); !strings.Contains(c.server.Environment.Drivers, "qemu") {
 		out = append(out, platform.Finding{Check: "QEMU", Grade: platform.GradeWarn, What: "Incus can run no VM on this host",
 			Fix: "install QEMU, and run systemctl restart incus"})

@@ -13,9 +13,6 @@ import (
 	"headroom/internal/blocker"
 )
 
-// lastKnownVersion is the newest whose keys were compared with the lists below.
-var lastKnownVersion = safety.Version{7, 8}
-
 // instanceSettings classifies the configuration of an instance in Incus 6 and 7. A wildcard only stands where the user
 // names the keys, and for Incus's own state.
 var instanceSettings = safety.NewSchema(map[safety.Class]string{

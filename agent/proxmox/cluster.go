@@ -16,6 +16,7 @@ import (
 	"headroom/agent/managed"
 	"headroom/agent/platform"
 	"headroom/agent/safety"
+	"headroom/internal/tested"
 	"headroom/planner"
 )
 
@@ -290,7 +291,7 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	}
 	c, _ := m.cluster.Last()
 	out := []platform.Finding{{Check: check, Grade: platform.GradeOK, What: fmt.Sprintf("%s, version %s, node %s", address, version.Version, c.node)}}
-	out = append(out, safety.NoteUntested("Proxmox VE", string(version.Version), lastKnownVersion)...)
+	out = append(out, platform.NoteUntested(tested.ProxmoxVE, string(version.Version))...)
 	if len(domains) > 0 { // that shows whether the token may migrate
 		_, _, _ = m.Lookup(ctx, domains[0].ID)
 	}

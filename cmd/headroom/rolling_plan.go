@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"headroom/agent/api"
@@ -66,5 +67,19 @@ func writeCommands(w io.Writer, plan *rolling.Plan) {
 		for _, command := range h.Commands {
 			cli.WriteRow(w, "  "+command)
 		}
+	}
+}
+
+// writeUntestedVersions says each note once, because all hosts usually get the same packages.
+func writeUntestedVersions(w io.Writer, plan *rolling.Plan) {
+	var notes []string
+	for _, h := range plan.Hosts {
+		notes = append(notes, h.UntestedVersions...)
+	}
+
+	slices.Sort(notes)
+
+	for _, note := range slices.Compact(notes) {
+		cli.WriteRow(w, "Note: after this update, "+note+".")
 	}
 }

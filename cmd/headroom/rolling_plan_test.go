@@ -20,7 +20,7 @@ var aptMocks = map[string]string{
 	"cat":     `case $1 in */boot_id) ;; *) exec /bin/cat "$@" ;; esac`, // a simulated host has none
 	"dpkg":    "echo incus install",
 	"ceph":    `echo '{"osds":[]}'`,
-	"apt-get": `printf '1 upgraded, 0 newly installed, 0 to remove\nInst vim [1] (2 Debian)\n'`,
+	"apt-get": `printf '1 upgraded, 0 newly installed, 0 to remove\nInst libvirt-daemon [9.0.0-4] (99.1.0-1 Debian)\n'`,
 }
 
 func TestMaintainShowsItsCommandsAndBothWays(t *testing.T) {
@@ -41,6 +41,7 @@ func TestMaintainShowsItsCommandsAndBothWays(t *testing.T) {
 		{"cert operator ann --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), cli.ExitOK, "created"},
 		{"maintain --apt --ssh-user=-oProxyCommand", cli.ExitUsage, "--ssh-user"},
 		{"maintain --apt --dry-run", cli.ExitOK, "apt-mark unhold incus systemd-run"},
+		{"maintain --apt --dry-run", cli.ExitOK, "Note: after this update, libvirt 99.1 is newer than"},
 		{"maintain --apt --ssh-user ann", cli.ExitConflict, "check that `ssh ann@hv2` logs in"},
 		{"maintain --dry-run --no-return", cli.ExitOK, "With all returns: about"},
 		{"maintain --dry-run --no-return", cli.ExitOK, "Terraform or Ansible manages without a sign"},

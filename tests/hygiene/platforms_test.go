@@ -15,6 +15,8 @@ const (
 	installer = "cmd/headroom/install"
 	// packageNames lists the platforms' packages for an update over ssh, in which no driver takes part.
 	packageNames = "cmd/headroom/rolling/apt/packages.go"
+	// testedVersions serves both the drivers and that update.
+	testedVersions = "internal/tested"
 )
 
 var managerName = regexp.MustCompile(`(?i)incus|proxmox`)
@@ -39,7 +41,7 @@ func TestPlatformsStayInTheirDrivers(t *testing.T) {
 					text = n.Value
 				}
 				name := strings.ToLower(managerName.FindString(text))
-				knowers := append(places{openerFile, packageNames, "agent/" + name, installer + "/" + name + ".go"}, readersOfExports...)
+				knowers := append(places{openerFile, packageNames, testedVersions, "agent/" + name, installer + "/" + name + ".go"}, readersOfExports...)
 				if name != "" && !knowers.contains(file) {
 					t.Errorf("%s has %.60s: only a driver and %s may know of a platform", file, text, openerFile)
 				}

@@ -59,7 +59,7 @@ func readHostInfo(c *libvirt.Connect) (platform.HostInfo, error) {
 	h.CPU = readHostCPU(c, "")
 	h.CPUs, h.MemoryMiB = int(node.Cpus), float64(node.Memory)/1024
 	if v, err := c.GetLibVersion(); err == nil {
-		h.Version = fmt.Sprintf("%d.%d.%d", v/1000000, v/1000%1000, v%1000)
+		h.Version = formatVersion(v)
 	}
 	links, err := readLinks()
 	h.Networks = listLinkNames(links)

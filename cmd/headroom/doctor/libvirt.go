@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"headroom/agent"
 	"headroom/agent/config"
@@ -11,6 +12,7 @@ import (
 	"headroom/agent/libvirt/hypervisor"
 	"headroom/agent/platform"
 	"headroom/internal/redact"
+	"headroom/internal/tested"
 )
 
 // checkPlatform checks the manager of this host, or else its libvirt.
@@ -19,31 +21,38 @@ func checkPlatform(ctx context.Context, cfg config.Config, o Options) []platform
 		return append(findings, checkVMsMove(ctx, o.Client)...)
 	}
 
-	findings := []platform.Finding{checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg, o)}
+	findings := append(checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg, o))
 	return append(findings, checkOpenFindings(ctx, o.Client)...)
 }
 
 // checkLibvirt connects to libvirt as the agent does.
-func checkLibvirt(ctx context.Context, cfg config.Config) platform.Finding {
+func checkLibvirt(ctx context.Context, cfg config.Config) []platform.Finding {
 	const check = "libvirt"
 	if cfg.Libvirt.URI == config.SimulatedURI {
-		return newWarning(check, "the hypervisor is simulated", "set libvirt.uri to use the real one")
+		return []platform.Finding{newWarning(check, "the hypervisor is simulated", "set libvirt.uri to use the real one")}
 	}
 	d, err := hypervisor.Open(ctx, hypervisor.Options{URI: cfg.Libvirt.URI, Timeout: cfg.Libvirt.Timeout.Duration})
 	if err != nil {
-		return newFailure(check, err.Error(), host.AdviseInstallingLibvirt())
+		return []platform.Finding{newFailure(check, err.Error(), host.AdviseInstallingLibvirt())}
 	}
 	defer d.Close()
 	daemon, units := newUnitStates(ctx).findLibvirtUnits(hypervisor.TransportOf(cfg.Libvirt.URI).Scheme)
 	if ok, err := d.Connected(); !ok {
-		return newFailure(check, err.Error(), "run systemctl start "+units+"; the agent must be in the group libvirt, or root")
+		return []platform.Finding{newFailure(check, err.Error(), "run systemctl start "+units+"; the agent must be in the group libvirt, or root")}
 	}
 	info, err := d.HostInfo(ctx)
 	if err != nil {
-		return newFailure(check, err.Error(), "look for errors with journalctl -u "+daemon)
+		return []platform.Finding{newFailure(check, err.Error(), "look for errors with journalctl -u "+daemon)}
 	}
-	return newOK(check,
-		fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel))
+
+	summary := fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel)
+	qemuVersion, _ := d.QEMUVersion(ctx) // without a QEMU there is nothing to note
+
+	return slices.Concat(
+		[]platform.Finding{newOK(check, summary)},
+		platform.NoteUntested(tested.Libvirt, info.Version),
+		platform.NoteUntested(tested.QEMU, qemuVersion),
+	)
 }
 
 // checkLibvirtLogs reads one of libvirt's VM logs with the rights of this user.

@@ -77,29 +77,34 @@ func (c *Conductor) inspectHost(ctx context.Context, h *HostRecord) (apt.State, 
 	return state, err
 }
 
-// planUpdate refreshes a host's lists of packages, and returns the commands of its update; nil: it needs none.
-func (c *Conductor) planUpdate(ctx context.Context, h *HostRecord) ([]string, error) {
+// updatePlan is what the built-in update would do to a host. It has no commands if the host needs none.
+type updatePlan struct {
+	commands, notes []string
+}
+
+// planUpdate refreshes a host's lists of packages.
+func (c *Conductor) planUpdate(ctx context.Context, h *HostRecord) (updatePlan, error) {
 	host := c.reachHost(h)
 
 	state, err := c.inspectHost(ctx, h)
 	if err != nil {
-		return nil, err
+		return updatePlan{}, err
 	}
 
 	refreshing, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 
 	if err := host.RefreshLists(refreshing); err != nil {
-		return nil, fmt.Errorf("`apt-get update`: %w", err)
+		return updatePlan{}, fmt.Errorf("`apt-get update`: %w", err)
 	}
 
-	upgrades, err := host.CountUpgrades(ctx)
+	simulation, err := host.SimulateUpgrade(ctx)
 	needsReboot := state.RebootReason != "" && c.Reboots
-	if err != nil || upgrades == 0 && !needsReboot && c.Update == nil && !h.isUnderWay() {
-		return nil, err
+	if err != nil || simulation.Upgrades == 0 && !needsReboot && c.Update == nil && !h.isUnderWay() {
+		return updatePlan{}, err
 	}
 
-	return c.listCommands(state), nil
+	return updatePlan{commands: c.listCommands(state), notes: simulation.Notes}, nil
 }
 
 // listCommands returns what prepareForUpdate, upgradeHost and undoChanges run, in their order.
@@ -226,7 +231,7 @@ func (c *Conductor) upgradeHost(ctx context.Context, h *HostRecord) error {
 		return err
 	}
 
-	if _, err := host.CountUpgrades(ctx); err != nil { // the lists may have changed during the drain
+	if _, err := host.SimulateUpgrade(ctx); err != nil { // the lists may have changed during the drain
 		return err
 	}
 

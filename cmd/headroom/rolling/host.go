@@ -125,8 +125,8 @@ func (c *Conductor) wake(ctx context.Context, h *HostRecord) error {
 	})
 }
 
-// askIfNeeded also returns the commands of the built-in update.
-func (c *Conductor) askIfNeeded(ctx context.Context, h *HostRecord) (isNeeded bool, commands []string, err error) {
+// askIfNeeded also returns the plan of the built-in update.
+func (c *Conductor) askIfNeeded(ctx context.Context, h *HostRecord) (isNeeded bool, update updatePlan, err error) {
 	isNeeded = true
 	if c.IsNeeded != nil {
 		err = c.runCommand(ctx, h, "--if", func(ctx context.Context, host Target) (err error) {
@@ -135,10 +135,10 @@ func (c *Conductor) askIfNeeded(ctx context.Context, h *HostRecord) (isNeeded bo
 		})
 	}
 	if err != nil || !isNeeded || !c.UsesApt {
-		return isNeeded, nil, err
+		return isNeeded, updatePlan{}, err
 	}
-	commands, err = c.planUpdate(ctx, h)
-	return commands != nil, commands, stopForApt(h, err)
+	update, err = c.planUpdate(ctx, h)
+	return update.commands != nil, update, stopForApt(h, err)
 }
 
 func (c *Conductor) runCommand(ctx context.Context, h *HostRecord, flag string, command Command) error {

@@ -43,6 +43,8 @@ type HostPlan struct {
 	Note       string          `json:"note,omitempty"`
 	// Commands are those of the built-in update.
 	Commands []string `json:"commands,omitempty"`
+	// UntestedVersions has a sentence for each platform that the update makes newer than the tested versions.
+	UntestedVersions []string `json:"untested_versions,omitempty"`
 
 	record *HostRecord
 	drain  api.DrainPlan
@@ -134,8 +136,8 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 		plan.TakesS, plan.Note = c.estimate(0).Seconds(), "it is asleep, and will be woken"
 		return plan
 	}
-	isNeeded, commands, err := c.askIfNeeded(ctx, h)
-	plan.Commands = commands
+	isNeeded, update, err := c.askIfNeeded(ctx, h)
+	plan.Commands, plan.UntestedVersions = update.commands, update.notes
 	if err == nil && !isNeeded && !h.isUnderWay() {
 		plan.Note = "it needs nothing"
 		return plan

@@ -102,9 +102,9 @@ func TestMajorUpgradesAreRefused(t *testing.T) {
 		"Remv proxmox-ve [8.4.0]": true,
 		"Remv libold1 [1.0]":      false,
 	} {
-		count, err := readSimulation("1 upgraded, 0 newly installed, 0 to remove and 0 not upgraded.\n" + line + "\n")
-		if (err != nil) != isRefused || err == nil && count != 1 {
-			t.Errorf("%s: %d, %v", line, count, err)
+		simulation, err := readSimulation("1 upgraded, 0 newly installed, 0 to remove and 0 not upgraded.\n" + line + "\n")
+		if (err != nil) != isRefused || err == nil && simulation.Upgrades != 1 {
+			t.Errorf("%s: %+v, %v", line, simulation, err)
 		}
 	}
 
@@ -135,11 +135,25 @@ func TestConditionNamesTheMachineAndWhatIsUnfinished(t *testing.T) {
 func TestUnfinishedPackageIsAnUpgradeAndQEMUIsEssential(t *testing.T) {
 	const summary = "0 upgraded, 0 newly installed, 0 to remove\n"
 
-	if count, err := readSimulation(summary + "Conf qemu-server (9.0.1 Proxmox)\n"); count != 1 || err != nil {
-		t.Errorf("%d upgrades, %v", count, err)
+	if s, err := readSimulation(summary + "Conf qemu-server (9.0.1 Proxmox)\n"); s.Upgrades != 1 || err != nil {
+		t.Errorf("%+v, %v", s, err)
 	}
 
 	if _, err := readSimulation(summary + "Remv qemu-system-x86 [1:7.2]\n"); !errors.Is(err, ErrRefused) {
 		t.Errorf("QEMU would be removed: %v", err)
+	}
+}
+
+func TestUntestedPlatformIsNotedOnce(t *testing.T) {
+	const output = `3 upgraded, 0 newly installed, 0 to remove
+Inst qemu-system-x86 [1:10.0.2+ds-2] (1:99.2.0+ds-1 Debian:13/stable [amd64])
+Inst libvirt-daemon [9.0.0-4] (11.3.0-3 Debian:13/stable [amd64])
+Inst vim [2:9.0] (2:99.1 Debian:13/stable [amd64])
+Conf qemu-system-x86 (1:99.2.0+ds-1 Debian:13/stable [amd64])
+`
+
+	s, err := readSimulation(output)
+	if err != nil || len(s.Notes) != 1 || !strings.HasPrefix(s.Notes[0], "QEMU 99.2 is newer than") {
+		t.Errorf("%+v, %v", s, err)
 	}
 }

@@ -1,6 +1,10 @@
 package apt
 
-import "regexp"
+import (
+	"regexp"
+
+	"headroom/internal/tested"
+)
 
 // heldPrefix begins the names of the packages that an update holds back: a member of Incus with a newer version serves
 // nothing until all have it.
@@ -22,3 +26,11 @@ var releasePatterns = map[string]*regexp.Regexp{
 var essentialPackage = regexp.MustCompile(`^(headroom|ceph-(mon|osd)|incus(-base)?` +
 	`|proxmox-ve|pve-manager|pve-qemu-kvm|qemu-server` +
 	`|libvirt-daemon(-system|-driver-qemu|-driver-xen)?|qemu-system-(x86|arm|xen)|xen-(hypervisor|system)-.*)$`)
+
+// platformPackages are those whose versions are compared with the tested ones. Those of heldPrefix are not upgraded.
+var platformPackages = map[string]tested.Platform{
+	"pve-manager":     tested.ProxmoxVE,
+	"libvirt-daemon":  tested.Libvirt,
+	"qemu-system-x86": tested.QEMU,
+	"qemu-system-arm": tested.QEMU,
+}

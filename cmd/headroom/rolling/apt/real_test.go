@@ -71,13 +71,13 @@ func TestRealUpgradeHoldsIncusAndKeepsConfiguration(t *testing.T) {
 	m.writeFile("etc/tool.conf", "edited")
 
 	m.publish("incus=6.1", "incus-ui=2")
-	if count, err := Host(m.run).CountUpgrades(t.Context()); count != 0 || err != nil {
-		t.Errorf("with only a new Incus: %d upgrades, %v", count, err)
+	if s, err := Host(m.run).SimulateUpgrade(t.Context()); s.Upgrades != 0 || err != nil {
+		t.Errorf("with only a new Incus: %d upgrades, %v", s.Upgrades, err)
 	}
 
 	m.publish("base-files=12.4+deb12u1", "tool=2")
-	if count, err := Host(m.run).CountUpgrades(t.Context()); count != 2 || err != nil {
-		t.Errorf("%d upgrades, %v", count, err)
+	if s, err := Host(m.run).SimulateUpgrade(t.Context()); s.Upgrades != 2 || err != nil {
+		t.Errorf("%d upgrades, %v", s.Upgrades, err)
 	}
 
 	hold, release := m.inspect().Holds[0].FormatCommands()
@@ -92,7 +92,7 @@ func TestRealUpgradeHoldsIncusAndKeepsConfiguration(t *testing.T) {
 	}
 
 	m.publish("base-files=13.8")
-	if _, err := Host(m.run).CountUpgrades(t.Context()); !errors.Is(err, ErrRefused) {
+	if _, err := Host(m.run).SimulateUpgrade(t.Context()); !errors.Is(err, ErrRefused) {
 		t.Errorf("the next release: %v", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -18,39 +19,65 @@ var (
 	minorVersion  = regexp.MustCompile(`^(?:\d+:)?(\d+(?:\.\d+)?)`)
 )
 
-// CountUpgrades returns how many packages dist-upgrade would change, apart from those to be held.
-// It fails with ErrRefused for a major upgrade.
-func (h Host) CountUpgrades(ctx context.Context) (int, error) {
+// Simulation is what dist-upgrade would do.
+type Simulation struct {
+	// Upgrades counts the packages that would change, apart from those to be held.
+	Upgrades int
+	// Notes name each platform that would be newer than the tested versions.
+	Notes []string
+}
+
+// SimulateUpgrade fails with ErrRefused for a major upgrade.
+func (h Host) SimulateUpgrade(ctx context.Context) (Simulation, error) {
 	out, err := h.readOutput(ctx, Simulate)
 	if err != nil {
-		return 0, fmt.Errorf("`%s`: %w", Simulate, err)
+		return Simulation{}, fmt.Errorf("`%s`: %w", Simulate, err)
 	}
 
 	return readSimulation(out)
 }
 
-func readSimulation(out string) (int, error) {
+func readSimulation(out string) (Simulation, error) {
 	if !strings.Contains(out, " newly installed, ") {
-		return 0, fmt.Errorf("the output of `%s` is not understood", Simulate)
+		return Simulation{}, fmt.Errorf("the output of `%s` is not understood", Simulate)
 	}
 
 	// A package that an earlier upgrade has left unfinished has only the step Conf.
 	changed := map[string]bool{}
+
+	var notes []string
 
 	for _, step := range simulatedStep.FindAllStringSubmatch(out, -1) {
 		action, name, from, to := step[1], step[2], step[3], step[4]
 
 		switch {
 		case (action == "Remv" || action == "Purg") && essentialPackage.MatchString(name):
-			return 0, fmt.Errorf("dist-upgrade would remove %s: %w", name, ErrRefused)
+			return Simulation{}, fmt.Errorf("dist-upgrade would remove %s: %w", name, ErrRefused)
 		case action == "Inst" && changesRelease(name, from, to):
-			return 0, fmt.Errorf("%s would go from %.40q to %.40q, a major upgrade: %w", name, from, to, ErrRefused)
+			return Simulation{}, fmt.Errorf("%s would go from %.40q to %.40q, a major upgrade: %w", name, from, to, ErrRefused)
 		case !strings.HasPrefix(name, heldPrefix):
 			changed[name] = true
 		}
+
+		note := noteUntested(name, to)
+		if note != "" && !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
 	}
 
-	return len(changed), nil
+	return Simulation{Upgrades: len(changed), Notes: notes}, nil
+}
+
+// noteUntested takes a package's version, such as "1:11.2.0+ds-1".
+func noteUntested(name, version string) string {
+	platform, isPlatform := platformPackages[name]
+	upstream := minorVersion.FindStringSubmatch(version)
+
+	if !isPlatform || upstream == nil {
+		return ""
+	}
+
+	return platform.NoteIfNewer(upstream[1])
 }
 
 func changesRelease(name, from, to string) bool {
