@@ -11,7 +11,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 # Packages are built with -trimpath. With the same flag here, everything is compiled only once.
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
-.PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release test-newest test-proxmox newest-hypervisor machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
         promises reference lab-up lab-down bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-storage bench-mesh bench-slots bench-replay bench-lifecycle bench-sites bench-interfaces bench-assess bench-managers bench-footprint bench-runway
 
 all: build
@@ -90,6 +90,23 @@ machine-images: deps
 	@.ci/deps machines
 	$(GO) run ./tests/cmd/machines build bookworm,bookworm
 
+# Delete the directory to get the present packages.
+NEWEST_SUITE := trixie-backports
+NEWEST_ROOT := /var/cache/headroom-lab/$(NEWEST_SUITE)
+newest-hypervisor:
+	@.ci/deps machines
+	@test -d $(NEWEST_ROOT) || tests/lab/release.sh $(NEWEST_SUITE) $(NEWEST_ROOT)
+
+NEWEST_TESTS := OperatorsMigration|DisksMoveWithTheirVM|FailedCopyOfDisk|PermittedDiskCopies|CancelledThrottledCopy|Compressed
+test-newest: deps newest-hypervisor
+	HEADROOM_REQUIRE=all HEADROOM_LAB_ROOT=$(NEWEST_ROOT) $(GO) test -count 1 -v -timeout 30m -run '$(NEWEST_TESTS)' ./tests/e2e
+
+test-proxmox: ## run the scenarios on a spare cluster of Proxmox VE, and cut its power (NODES='A B C' POWER=COMMAND STORAGE=NAME)
+	@test -n "$$NODES" -a -n "$$POWER" -a -n "$$STORAGE" || { echo "set NODES, POWER and STORAGE: see tests/proxmox/suite/README.md"; exit 1; }
+	@$(MAKE) deb
+	HEADROOM_REQUIRE=proxmox $(GO) test -count 1 -v -timeout 2h -run "TestRealCluster/$$MATCH" ./tests/proxmox/suite \
+	  -nodes "$$NODES" -power "$$POWER" -storage "$$STORAGE" -bridge "$${BRIDGE:-vmbr0}" -ssh-config "$(abspath $(SSH_CONFIG))"
+
 unit: ## run all tests outside the lab, also with the race detector
 	@.ci/test unit
 
@@ -146,12 +163,9 @@ reference: ## calculate the reference values of package predict with R; git diff
 bench-faults: deps build ## cause faults during migrations in the lab, and measure migrations (FAULTS=n BARE=n MOVES=n FINISH=n)
 	@$(GO) run ./tests/bench/faults -doc tests/bench/results/migrations.md -bin $(BIN) -out $${OUT:-bin/faults.jsonl} -faults $${FAULTS:-240} -bare $${BARE:-24} -moves $${MOVES:-15} -finish $${FINISH:-12}
 
-# The first run on a machine installs Debian 13's hypervisor and runs a guest with a database, which takes some minutes.
-NEWER_ROOT := /var/cache/headroom-lab/trixie
-bench-tunnel: deps build ## compare migrations with virsh and release 0.9.0; measure joining, revoking, and a hostile host (ARGS='-only slow' for a part)
-	@.ci/deps machines
-	@test -d $(NEWER_ROOT) || tests/lab/release.sh trixie $(NEWER_ROOT)
-	@$(GO) run ./tests/bench/tunnel -newer $(NEWER_ROOT) $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md)
+# The first run on a machine installs the newest hypervisor and runs a guest with a database, which takes some minutes.
+bench-tunnel: deps build newest-hypervisor ## compare migrations with virsh and release 0.9.0; measure joining, revoking, and a hostile host (ARGS='-only slow' for a part)
+	@$(GO) run ./tests/bench/tunnel -newer $(NEWEST_ROOT) $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md)
 
 TRACES ?= $(HEADROOM_TRACES)
 bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes tests/bench/results/replay*.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)

@@ -70,7 +70,7 @@ func (o *options) compare(ctx context.Context, p *pair, kind content, methods ..
 type slowCase struct {
 	content content
 	methods []method
-	figure  string // for headroom's time against that of virsh; "": none
+	figure  string // for headroom's time against that of virsh
 }
 
 func (o *options) measureSlowLink(ctx context.Context, r *results) error {
@@ -80,7 +80,7 @@ func (o *options) measureSlowLink(ctx context.Context, r *results) error {
 		"source's QEMU | of both agents |\n| --- | --- | --- | --: | --: | --: | --: | --: |\n")
 
 	err := o.measureCases(ctx, r, &table, "",
-		slowCase{realGuest, []method{byVirsh, byHeadroom, byMultifd}, "link_bound_copy_ratio"},
+		slowCase{realGuest, []method{byVirsh, byHeadroom, byMultifd}, "oldest_link_bound_copy_ratio"},
 		slowCase{randomData, []method{byVirsh, byHeadroom}, "link_bound_random_ratio"})
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (o *options) measureSlowLink(ctx context.Context, r *results) error {
 
 	if o.newerRoot != "" {
 		err = o.measureCases(ctx, r, &table, o.newerRoot,
-			slowCase{content: realGuest, methods: []method{byVirsh, byHeadroom, byMultifd, byTunedVirsh}})
+			slowCase{realGuest, []method{byVirsh, byHeadroom, byMultifd, byTunedVirsh}, "link_bound_copy_ratio"})
 	}
 
 	r.page.ShowSection("A slow link", fmt.Sprintf("An idle VM migrates between two hosts of the lab, over %d "+
@@ -128,7 +128,7 @@ func (o *options) measureCases(
 					spread(s.list(seconds), "%.1f"), spread(ratios, "%.2f"), report.MedianOrZero(s.list(sentGiB)),
 					report.MedianOrZero(s.list(qemuCPU)), report.MedianOrZero(s.list(agentsCPU)))
 
-				if m == byHeadroom && c.figure != "" {
+				if m == byHeadroom {
 					r.figures[c.figure] = report.MedianOrZero(ratios)
 				}
 			}
