@@ -19,7 +19,13 @@ case $state in installed\ * | triggers-*)
   echo "members=$(timeout 60 /usr/bin/headroom --json --socket /run/headroom/headroom.sock members | base64 -w0)"
 esac
 echo "unconfigured=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | awk '/^(unpacked|half-configured) / && $2 != "headroom" { printf "%s ", $2 }')"
-if grep -q ":$(stat -c %i /var/lib/dpkg/lock-frontend) " /proc/locks; then echo locked=yes; fi
+# Other file systems have the same inode numbers, and on btrfs the list's device differs from that of the file.
+lock=/var/lib/dpkg/lock-frontend
+for holder in $(awk -v inode=":$(stat -c %i $lock)\$" '$6 ~ inode { print $5 }' /proc/locks); do
+  for file in "/proc/$holder/fd/"*; do
+    if [ "$file" -ef $lock ]; then echo locked=yes; fi
+  done
+done
 echo "config=$(base64 -w0 /etc/headroom/headroom.toml)"
 echo "ca=$(base64 -w0 /etc/headroom/ca.pem)"
 echo "notify_hash=$(sha256sum /etc/headroom/notify.url | cut -d ' ' -f 1)"
