@@ -24,6 +24,22 @@ func (l *Lab) KillLibvirtd(ctx context.Context, h *Host) error {
 	return h.killAndWait(ctx, pid)
 }
 
+// KillPrograms kills all processes of the host but its VMs, with SIGKILL.
+func (h *Host) KillPrograms(ctx context.Context) error {
+	for {
+		pids, err := h.lab.cgroup.listPIDs(h.lab.state.Name, h.name, "system")
+		if err != nil || len(pids) == 0 {
+			return err
+		}
+
+		for _, pid := range pids {
+			if err := h.killAndWait(ctx, pid); err != nil {
+				return err
+			}
+		}
+	}
+}
+
 // KillQEMU kills the QEMU processes of a VM on all hosts with SIGKILL.
 func (l *Lab) KillQEMU(ctx context.Context, vm string) error {
 	found := false

@@ -11,9 +11,10 @@ import (
 	"time"
 )
 
+// getStatus misses a quorum by `pvecm expected`, because pvedaemon keeps this answer until the members change.
 func (c *Cluster) getStatus(r *request) (any, error) {
 	out := []object{{"type": "cluster", "id": "cluster", "name": clusterName, "nodes": len(c.nodeNames()), "version": 3,
-		"quorate": toNumber(c.isQuorate(r.local))}}
+		"quorate": toNumber(c.isQuorate(r.local) && c.expectedVotes == 0)}}
 	for i, node := range c.nodeNames() {
 		out = append(out, object{"type": "node", "id": "node/" + node, "name": node,
 			"nodeid": i + 1, "level": "", "ip": fmt.Sprint("127.0.0.", i+2),
@@ -152,7 +153,7 @@ func (c *Cluster) getLog(r *request) (any, error) {
 
 func (c *Cluster) stopTask(r *request) (any, error) {
 	t, err := c.findTask(r)
-	if err == nil && t.user != tokenUser {
+	if err == nil && t.user != r.user {
 		err = &refusal{http.StatusForbidden, fmt.Sprintf("Permission check failed (/nodes/%s, Sys.Modify)", t.node)}
 	}
 	if err == nil {
@@ -266,5 +267,5 @@ func (c *Cluster) requestMigration(r *request) (any, error) {
 	case slices.Contains(g.lacksStorage, to):
 		return nil, newServerError("storage 'fast' is not available on node '%s'", to)
 	}
-	return c.startMigration(g, to, tokenUser, r.FormValue("with-local-disks") == "1").upid(), nil
+	return c.startMigration(g, to, r.user, r.FormValue("with-local-disks") == "1").upid(), nil
 }

@@ -28,6 +28,7 @@ func newServerError(format string, args ...any) error {
 type request struct {
 	*http.Request
 	local string // the node that was asked
+	user  string
 	guest *guest
 }
 
@@ -120,7 +121,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 			c.schemaErrors = append(c.schemaErrors, fmt.Sprintf("%s %s: %v", r.Method, r.URL, err))
 		}
 	})
-	if c.Agents != nil || c.hasLatency { // virtual time would stand still, because the driver waits with a mutex held
+	if c.lab != nil || c.hasLatency { // virtual time would stand still, because the driver waits with a mutex held
 		time.Sleep(delay + answerTimes[m.pattern])
 	}
 	status, body := http.StatusOK, []byte(nil)
@@ -153,8 +154,21 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 	_, _ = w.Write(body) // the agent may be gone
 }
 
+// authenticate sets the user of a request, and c.rights if they differ between users.
+func (c *Cluster) authenticate(r *request) bool {
+	header := r.Header.Get("Authorization")
+
+	if c.access != nil {
+		r.user, c.rights = c.access.authenticate(header)
+	} else if header == "PVEAPIToken="+token {
+		r.user = tokenUser
+	}
+
+	return r.user != "" && c.rights != nil
+}
+
 func (c *Cluster) answer(r *request, m method) (any, error) {
-	if r.Header.Get("Authorization") != "PVEAPIToken="+token || c.rights == nil {
+	if !c.authenticate(r) {
 		return nil, &refusal{http.StatusUnauthorized, "invalid token value!"}
 	}
 	if r.Method == http.MethodPost {

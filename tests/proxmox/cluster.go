@@ -12,10 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,13 +22,13 @@ import (
 
 	"headroom/tests/lab"
 	"headroom/tests/lab/cluster"
-	"headroom/tests/lab/tiny"
 	"headroom/tests/proxmox/judge"
 )
 
 // Cluster is the stand-in and its agents. Make it with Up.
 type Cluster struct {
 	Agents   *cluster.Cluster
+	lab      *lab.Lab // nil: the guests are simulated
 	nodes    []string
 	machines machines
 	schema   schema // nil: requests are not checked
@@ -59,6 +55,7 @@ type state struct {
 	poolComments map[string]string // by pool
 	noAccess     map[string]string // the user who has that role, by path
 	rights       []string          // of the token; nil: it is not known
+	access       *access           // nil: there is only that token
 	offline      map[string]bool   // by node
 	outages      map[string]outage // by node, of those that have failed
 	ha           haManager
@@ -104,6 +101,8 @@ type state struct {
 	// monthlyGrowth is the share by which the CPU load has risen in each month.
 	monthlyGrowth float64
 	hasQDevice    bool
+	// expectedVotes are those of `pvecm expected`; 0: one for each node.
+	expectedVotes int
 	// onArrival is called just before a guest's node changes, unless it is nil.
 	onArrival  func(g *guest, to string)
 	backupJobs []backupJob
@@ -160,8 +159,7 @@ func Up(ctx context.Context, bin, schemaFile string) (c *Cluster, down func() er
 }
 
 func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Cluster, error) {
-	c := &Cluster{dir: filepath.Join(l.Host(0).Dir(), "proxmox")}
-	c.machines = labMachines{c}
+	c := newLabCluster(ctx, l, len(l.Hosts()))
 	var err error
 	if c.schema, err = readSchema(schemaFile); err != nil {
 		return nil, err
@@ -169,10 +167,8 @@ func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Clust
 	if c.Agents, err = cluster.New(ctx, l, bin); err != nil {
 		return nil, err
 	}
-	c.ctx, c.close = context.WithCancel(context.WithoutCancel(ctx))
-	err = errors.Join(os.MkdirAll(c.dir, 0o755), tiny.Build(ctx, c.diskOf(false), false), tiny.Build(ctx, c.diskOf(true), true))
+	err = c.buildDisks(ctx)
 	for _, n := range c.Agents.Nodes {
-		c.nodes = append(c.nodes, n.Host.Name())
 		err = errors.Join(err, c.addNode(ctx, n))
 	}
 	if err = errors.Join(err, c.Reset()); err != nil {
@@ -188,14 +184,10 @@ const inNode = `mount -t overlay overlay -o "lowerdir=$0:/etc" /etc && exec "$@"
 func etcOf(n *cluster.Node) string { return filepath.Join(n.Host.Dir(), "etc") }
 
 func (c *Cluster) addNode(ctx context.Context, n *cluster.Node) error {
-	listener, err := n.Host.Listen("127.0.0.1:8006")
+	err := c.serveAPI(n.Host)
 	if err != nil {
 		return err
 	}
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: c.newHandler(n.Host.Name()), IdleTimeout: 5 * time.Second,
-		ErrorLog: log.New(io.Discard, "", 0)}}
-	server.StartTLS()
-	context.AfterFunc(c.ctx, func() { server.CloseClientConnections(); server.Close() })
 	n.Wrapper = []string{"unshare", "--mount", "sh", "-c", inNode, etcOf(n)}
 	n.Service, err = cluster.ReadService("headroom-generator")
 	err = errors.Join(err, writeAgentFile(filepath.Join(etcOf(n), "machine-id"), n.Host.MachineID()+"\n"))

@@ -87,7 +87,7 @@ func (c *Cluster) requestContainerMigration(r *request) (any, error) {
 	case g.process != nil && r.FormValue("restart") != "1":
 		return nil, newServerError("can't migrate running container without --online or --restart")
 	}
-	return c.startMigration(g, to, tokenUser, true).upid(), nil
+	return c.startMigration(g, to, r.user, true).upid(), nil
 }
 
 // migrateContainer follows PVE/LXC/Migrate.pm (pve-container). Only bind mounts are refused before the shutdown. A container

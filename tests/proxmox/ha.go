@@ -31,8 +31,13 @@ type haManager struct {
 
 // hasQuorum gives each node and the QDevice one vote.
 func (c *Cluster) hasQuorum() bool {
-	online := slices.DeleteFunc(c.nodeNames(), func(node string) bool { return c.offline[node] })
-	return 2*len(online)+toNumber(c.hasQDevice) > len(c.nodeNames())
+	return 2*c.countOnline()+toNumber(c.hasQDevice) > c.countExpectedVotes()
+}
+
+func (c *Cluster) countExpectedVotes() int { return cmp.Or(c.expectedVotes, len(c.nodes)) }
+
+func (c *Cluster) countOnline() int {
+	return len(slices.DeleteFunc(c.nodeNames(), func(node string) bool { return c.offline[node] }))
 }
 
 func (c *Cluster) runHA() {

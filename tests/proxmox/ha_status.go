@@ -70,15 +70,31 @@ func (c *Cluster) describeService(g *guest) object {
 }
 
 func (c *Cluster) getManagerStatus(r *request) (any, error) {
-	nodes, managers, services := object{}, object{}, object{}
+	managers := object{}
 	for _, node := range c.nodeNames() {
-		status, mode := "online", "active"
+		mode := "active"
 		if c.modes[node] == maintenanceMode {
-			status, mode = "maintenance", "maintenance"
-		} else if c.offline[node] {
-			status = "unknown"
+			mode = "maintenance"
 		}
-		nodes[node], managers[node] = status, object{"mode": mode, "state": mode, "timestamp": time.Now().Unix()}
+		managers[node] = object{"mode": mode, "state": mode, "timestamp": time.Now().Unix()}
+	}
+	return object{
+		"manager_status": c.describeManager(),
+		"lrm_status":     managers,
+		"quorum":         object{"node": r.local, "quorate": toNumber(c.hasQuorum())},
+	}, nil
+}
+
+// describeManager returns the content of /etc/pve/ha/manager_status.
+func (c *Cluster) describeManager() object {
+	nodes, services := object{}, object{}
+	for _, node := range c.nodeNames() {
+		nodes[node] = "online"
+		if c.modes[node] == maintenanceMode {
+			nodes[node] = "maintenance"
+		} else if c.offline[node] {
+			nodes[node] = "unknown"
+		}
 	}
 	for _, g := range c.listServices() {
 		service := object{"node": g.node, "state": g.haState}
@@ -93,11 +109,7 @@ func (c *Cluster) getManagerStatus(r *request) (any, error) {
 		}
 		services[g.serviceID()] = service
 	}
-	return object{
-		"manager_status": object{"master_node": "h0", "node_status": nodes, "service_status": services, "timestamp": time.Now().Unix()},
-		"lrm_status":     managers,
-		"quorum":         object{"node": r.local, "quorate": toNumber(c.hasQuorum())},
-	}, nil
+	return object{"master_node": "h0", "node_status": nodes, "service_status": services, "timestamp": time.Now().Unix()}
 }
 
 func (c *Cluster) listGroups(*request) (any, error) {

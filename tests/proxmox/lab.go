@@ -22,11 +22,7 @@ const inCgroup = `mkdir -p "$0" && echo $$ > "$0/cgroup.procs" && exec "$@"`
 
 // startContainer only opens the socket by which LXC shows that a container runs. It has no process or cgroup.
 func (c labMachines) startContainer(g *guest) (*process, error) {
-	n, err := c.Agents.Node(g.node)
-	if err != nil {
-		return nil, err
-	}
-	socket, err := n.Host.ListenUnix(fmt.Sprintf("@/var/lib/lxc/%d/command", g.vmid))
+	socket, err := c.hostOf(g.node).ListenUnix(fmt.Sprintf("@/var/lib/lxc/%d/command", g.vmid))
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +41,8 @@ func (labMachines) resumeVM(p *process) error {
 
 // startVM returns when QEMU answers.
 func (c labMachines) startVM(g *guest, node string, more ...string) (*process, error) {
-	n, err := c.Agents.Node(node)
-	if err != nil {
-		return nil, err
-	}
-	scope := filepath.Join(n.Host.MachineCgroup(), "qemu.slice", fmt.Sprint(g.vmid, ".scope"))
+	host := c.hostOf(node)
+	scope := filepath.Join(host.MachineCgroup(), "qemu.slice", fmt.Sprint(g.vmid, ".scope"))
 	p := &process{monitor: filepath.Join(c.dir, fmt.Sprint(g.vmid, node))}
 	args := []string{"sh", "-c", inCgroup, scope,
 		"qemu-system-x86_64", "-name", fmt.Sprint(g.config["name"], ",debug-threads=on"),
@@ -68,7 +61,7 @@ func (c labMachines) startVM(g *guest, node string, more ...string) (*process, e
 		args = append(args, "-S")
 	}
 	var complaint strings.Builder
-	p.cmd = n.Host.Command(c.ctx, append(args, more...)...)
+	p.cmd = host.Command(c.ctx, append(args, more...)...)
 	p.cmd.Stderr = &complaint
 	if err := p.cmd.Start(); err != nil {
 		return nil, err

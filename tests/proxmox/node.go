@@ -63,6 +63,9 @@ func (c *Cluster) listACL(*request) (any, error) {
 
 // getUser follows read_user (pve-access-control, PVE/API2/User.pm).
 func (c *Cluster) getUser(*request) (any, error) {
+	if c.access != nil {
+		return object{"enable": 1, "expire": 0, "tokens": c.access.tokens}, nil
+	}
 	info := object{"privsep": 0, "expire": max(0, c.tokenExpiresAt.Unix())}
 	return object{"enable": 1, "expire": 0, "tokens": object{"agent": info}}, nil
 }

@@ -72,8 +72,11 @@ func (c *Cluster) formatMembers(local string) string {
 
 // writeClusterFiles needs c.mu.
 func (c *Cluster) writeClusterFiles(root, local string) error {
-	err := writeFile(filepath.Join(root, ".members"), c.formatMembers(local))
+	return errors.Join(writeFile(filepath.Join(root, ".members"), c.formatMembers(local)), c.writeNodeFiles(root))
+}
 
+// writeNodeFiles needs c.mu.
+func (c *Cluster) writeNodeFiles(root string) (err error) {
 	for _, node := range c.nodes {
 		status, written := filepath.Join(root, "nodes", node, "lrm_status"), time.Now()
 		if c.offline[node] {

@@ -37,6 +37,8 @@ const (
 	Ansible     Need = "ansible"    // ansible-playbook
 	Upgrade     Need = "upgrade"    // git has the last release, which a shallow clone lacks
 	History     Need = "history"    // git has all releases, and there is time to run them
+	Package     Need = "package"    // dist/headroom.deb, built from this checkout
+	Proxmox     Need = "proxmox"    // a spare cluster of Proxmox VE
 	Hours       Need = "release"    // the time of a release's tests
 )
 

@@ -1,0 +1,168 @@
+package suite
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// failureTime covers the agents' three minutes, and HA's fencing.
+const failureTime = 8 * time.Minute
+
+// switchOff cuts the power of nodes. They return at the end of the scenario, or at the call of the result.
+func (c *cluster) switchOff(failed ...node) (restore func()) {
+	c.t.Helper()
+
+	restore = func() {
+		for _, n := range failed {
+			c.failOn(c.restorePower(context.Background(), n.address))
+		}
+
+		failed = nil
+
+		c.awaitQuorum()
+		c.awaitAgents()
+	}
+	c.t.Cleanup(restore)
+
+	for _, n := range failed {
+		c.failOn(c.cutPower(c.t.Context(), n.address))
+	}
+
+	return restore
+}
+
+func (c *cluster) awaitQuorum() {
+	c.t.Helper()
+
+	for _, n := range c.nodes {
+		c.await(failureTime, func() error { return c.ssh(n, "pvecm status").check(0, `Total votes: +3`) })
+	}
+}
+
+// awaitFates waits until headroom names exactly these guests of a failed node, with these states.
+func (c *cluster) awaitFates(asked, failed node, wanted map[guest]api.GuestState) {
+	c.t.Helper()
+
+	c.await(failureTime, func() error {
+		r := c.headroom("health --json --on %s", asked)
+
+		health, err := decode[api.Health](r)
+		if err != nil {
+			return err
+		}
+
+		i := slices.IndexFunc(health.Failures, func(f api.HostFailure) bool {
+			return f.Host == failed.name && f.Until.IsZero()
+		})
+		if i < 0 || len(health.Failures[i].Guests) != len(wanted) {
+			return fmt.Errorf("want %v, but %v", wanted, r)
+		}
+
+		for g, state := range wanted {
+			isListed := func(fate api.GuestFate) bool { return fate.Name == g.Name && fate.State == state }
+			if !slices.ContainsFunc(health.Failures[i].Guests, isListed) {
+				return fmt.Errorf("want %s %s, but %v", g, state, r)
+			}
+		}
+
+		return nil
+	})
+}
+
+// awaitScript returns the restart script, as an operator would copy it.
+func (c *cluster) awaitScript(asked, failed node, g guest) string {
+	c.t.Helper()
+
+	lastLine := fmt.Sprintf(`restart_guest qemu %d [^\n]*`, g.VMID)
+	r := c.awaitOutput(lastLine, "health --powered-off %s --on %s", failed, asked)
+
+	return c.findAdvice(r, `(?s)(restart_guest\(\).*restart_guest qemu [^\n]*)`)
+}
+
+func refuseWrongStatement(c *cluster) {
+	c.expectRefusal(c.headroom("health --powered-off %s --on %s", c.nodes[2], c.nodes[0]), c.nodes[2].name)
+}
+
+func cutPower(c *cluster) {
+	asked, failed := c.nodes[0], c.nodes[2]
+	survivors := c.nodes[:2]
+
+	db := c.startVM("db", failed)
+	web := c.startVM("web", failed)
+	locked := c.startVM("locked", failed)
+	left := c.startVM("left", failed)
+	template := c.createVM("template", failed)
+
+	c.onNode(failed, "qm template %d", template.VMID)
+	c.onNode(failed, "qm set %d --lock backup", locked.VMID)
+	c.addToHA(db, failed)
+	c.awaitMovable(left, failed)
+	c.awaitOutput(left.Name, "capacity -v --on %s", asked)
+
+	restore := c.switchOff(failed)
+
+	c.t.Log("HA recovers its guest, and headroom names the others")
+	c.awaitFates(asked, failed, map[guest]api.GuestState{db: "recovered", web: "down", locked: "down", left: "down"})
+	c.failOn(c.checkRunsOn(db, survivors, c.findOwner(db, asked)))
+
+	c.t.Log("the printed command unlocks a guest")
+	statement := c.headroom("health --powered-off %s --on %s", failed, asked)
+	c.onNode(asked, "%s", c.findAdvice(statement, "(sed -i [^`\n]+\\.conf)"))
+
+	c.t.Log("the printed script starts guests once")
+	script := c.awaitScript(asked, failed, locked)
+	withoutLeft := strings.Replace(script, fmt.Sprintf("restart_guest qemu %d", left.VMID), "true", 1)
+	c.onNode(asked, "%s", withoutLeft)
+	c.failOn(c.ssh(survivors[1], withoutLeft).checkOutput("it is no longer on " + failed.name))
+
+	for _, g := range []guest{web, locked} {
+		c.failOn(c.checkRunsOn(g, survivors, c.findOwner(g, asked)))
+	}
+
+	restore()
+
+	c.t.Log("the script refuses once the node is back, and the guest that is still off is named")
+	c.failOn(c.ssh(asked, script).checkOutput(fmt.Sprintf("%d was not started", left.VMID)))
+	c.expectRunsOn(left)
+
+	health := c.awaitOutput("guests_left_off.*"+left.Name, "health --on %s", asked)
+	if strings.Contains(health.stdout, template.Name) {
+		c.t.Errorf("the template is named: %v", health)
+	}
+
+	for _, g := range []guest{db, web, locked} {
+		c.expectElsewhere(g, failed)
+	}
+}
+
+func loseQuorum(c *cluster) {
+	survivor, failed := c.nodes[0], c.nodes[2]
+	web := c.startVM("web", failed)
+	c.awaitMovable(web, failed)
+	c.awaitOutput(web.Name, "capacity -v --on %s", survivor)
+
+	restore := c.switchOff(c.nodes[1], failed)
+
+	c.awaitFates(survivor, failed, map[guest]api.GuestState{web: "unknown"})
+
+	statement := c.awaitOutput("lost its quorum", "health --powered-off %s --on %s", failed, survivor)
+	if strings.Contains(statement.stdout, "restart_guest") {
+		c.t.Fatalf("there is a script without a quorum: %v", statement)
+	}
+
+	advice := c.findAdvice(statement, "`(pvecm expected VOTES)`")
+	votes := c.findAdvice(c.ssh(survivor, "pvecm status"), `Total votes: +(\d+)`)
+	c.onNode(survivor, "%s", strings.Replace(advice, "VOTES", votes, 1))
+
+	c.onNode(survivor, "%s", c.awaitScript(survivor, failed, web))
+	c.failOn(c.checkRunsOn(web, c.nodes[:1], survivor))
+
+	restore()
+
+	c.expectRunsOn(web, survivor)
+}
