@@ -14,7 +14,7 @@ import (
 
 // Figures tell what gossip costs in a cluster of real Serf nodes whose state changes
 // all the time, and how old the digests are. All rates are per host and second of
-// virtual time, unless a comment says otherwise. `make bench-mesh` reads them as JSON.
+// virtual time, unless a comment says otherwise.
 type Figures struct {
 	Hosts         int     `json:"hosts"`
 	PacketsPerS   float64 `json:"packets_per_s"`

@@ -14,6 +14,6 @@
 // visits few interleavings of many. Both use the same model of libvirt and the same mutants, and
 // package tests/protocol/model names the one kind of damage that neither counts.
 //
-// The package is for tests and for `make bench-mesh`. It imports neither agent nor mesh, and
+// The package is for tests. It imports neither agent nor mesh, and
 // nothing of the program may import it.
 package simulation

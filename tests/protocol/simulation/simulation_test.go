@@ -15,7 +15,7 @@ import (
 var (
 	seedFlag  = flag.Uint64("seed", 0, "replay one seed, with its trace")
 	seedsFlag = flag.Uint64("seeds", 1000, "how many seeds to run")
-	firstFlag = flag.Uint64("first", 1, "the first of them")
+	firstFlag = flag.Uint64("first", 1, "the first seed, also of TestHerdBound")
 )
 
 // TestMain trades memory for time: a run is short and allocates much.
@@ -55,6 +55,9 @@ func TestSeeds(t *testing.T) {
 	})
 	results[0].Merge(results[1])
 	t.Logf("%+v", results[0])
+	if results[0].Moved == 0 || results[0].Crashes == 0 {
+		t.Error("want some migrations and some crashes")
+	}
 }
 
 // TestSameSeedSameRun checks that a run depends only on its seed.
@@ -90,29 +93,5 @@ func TestMutants(t *testing.T) {
 			}
 			t.Fatal("not caught in 2000 seeds")
 		})
-	}
-}
-
-// TestHerdBound makes 20 of 100 hosts hot at once. Hardly any first candidate may refuse,
-// and no destination may be overrun, whether it has room for one VM or for three.
-func TestHerdBound(t *testing.T) {
-	require.Time(t)
-	for _, scale := range []int{1, 2} {
-		var sum HerdResult
-		for seed := range uint64(20) {
-			r := Herd(HerdConfig{Seed: seed, Agents: 100, Hot: 20, Scale: scale})
-			if r.Violation != "" {
-				t.Fatal(r.Violation)
-			}
-			if r.Moved < 20 || r.StillHot > 0 {
-				t.Errorf("scale %d, seed %d: %d moved, %d hosts still hot", scale, seed, r.Moved, r.StillHot)
-			}
-			sum.Asked, sum.FirstRefusals, sum.Busiest = sum.Asked+r.Asked, sum.FirstRefusals+r.FirstRefusals, max(sum.Busiest, r.Busiest)
-		}
-		t.Logf("scale %d: %+v", scale, sum)
-		if sum.Busiest > 3 || 20*sum.FirstRefusals >= sum.Asked {
-			t.Errorf("scale %d: busiest destination %d, want at most 3; %d of %d first choices refused, want below 5 %%",
-				scale, sum.Busiest, sum.FirstRefusals, sum.Asked)
-		}
 	}
 }
