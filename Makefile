@@ -12,7 +12,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release test-newest test-proxmox newest-hypervisor machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
-        promises reference lab-up lab-down bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-storage bench-slots bench-replay bench-lifecycle bench-sites bench-interfaces bench-assess bench-managers bench-footprint bench-runway
+        promises reference lab-up lab-down bench-planner bench-faults bench-tunnel bench-harm bench-drain bench-storage bench-slots bench-replay bench-sites bench-interfaces bench-assess bench-managers bench-footprint bench-runway
 
 all: build
 
@@ -215,5 +215,3 @@ bench-managers: $(if $(filter clusters,$(ARGS)),,deps build deb) ## measure on a
 	@$(if $(filter clusters,$(ARGS)),,.ci/deps machines)
 	@$(GO) run ./tests/safety/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" $(ARGS)
 
-bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint; needs root (ARGS='-only mishaps -first 7 -sequences 1' for a part)
-	@$(GO) run ./tests/safety/lifecycle $(ARGS)

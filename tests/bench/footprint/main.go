@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"os"
+	"path/filepath"
 	"strconv"
 
 	"headroom/tests/bench/runner"
@@ -27,7 +29,7 @@ type result struct {
 	Memory []memory     `json:",omitempty"` // the smaller host first
 }
 
-// memory is the part of bench-lifecycle's footprint that is shown here.
+// memory is the part of what TestFootprint in tests/safety/lifecycle measures that the page shows.
 type memory struct {
 	VMs          int
 	LiveHeapMiB  float64 `json:"live_heap_mib"`
@@ -100,17 +102,38 @@ func measurePart(ctx context.Context, part string) (measured result, err error) 
 // measureMemory measures two sizes, which show what a further VM costs.
 func measureMemory(ctx context.Context) (measured result, err error) {
 	for _, vms := range []int{*largeHostVMs, 3 * *largeHostVMs} {
-		output, err := runProgram(ctx, "go", "run", "./tests/safety/lifecycle", "-footprint", strconv.Itoa(vms))
+		used, err := runFootprintTest(ctx, vms)
 		if err != nil {
 			return measured, err
 		}
-
-		var printed struct{ Footprint memory }
-		if err := json.Unmarshal(output, &printed); err != nil {
-			return measured, err
-		}
-		printed.Footprint.VMs = vms
-		measured.Memory = append(measured.Memory, printed.Footprint)
+		measured.Memory = append(measured.Memory, used)
 	}
 	return measured, nil
+}
+
+// runFootprintTest runs a test, because only tests have virtual time.
+func runFootprintTest(ctx context.Context, vms int) (memory, error) {
+	used := memory{VMs: vms}
+
+	dir, err := os.MkdirTemp("", "footprint")
+	if err != nil {
+		return used, err
+	}
+	defer os.RemoveAll(dir)
+
+	file := filepath.Join(dir, "footprint.json")
+	_, err = runProgram(ctx, "env", "HEADROOM_REQUIRE=release", "go", "test", "./tests/safety/lifecycle",
+		"-timeout=0", "-run=^TestFootprint$", "-vms", strconv.Itoa(vms), "-footprint", file)
+	if err != nil {
+		return used, err
+	}
+
+	encoded, err := os.ReadFile(file)
+	if err != nil {
+		return used, err
+	}
+
+	err = json.Unmarshal(encoded, &used)
+
+	return used, err
 }

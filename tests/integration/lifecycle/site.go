@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"testing"
 	"time"
 
 	"headroom/agent/api"
@@ -33,13 +34,6 @@ const (
 	patience    = 3 * time.Minute
 )
 
-// Reporter is the part of testing.T that a Site needs. Fatalf does not return.
-type Reporter interface {
-	Context() context.Context
-	Logf(format string, args ...any)
-	Fatalf(format string, args ...any)
-}
-
 // Site is a cluster and the machine with its CA. One goroutine uses it.
 type Site struct {
 	// Admin has the CA and the network's bridge.
@@ -47,7 +41,7 @@ type Site struct {
 	// Hosts have joined, and are not scrapped.
 	Hosts []*Machine
 
-	t           Reporter
+	t           *testing.T
 	dir, binDir string
 	subnet      string
 	machines    []*Machine
@@ -62,7 +56,7 @@ func BuildPrograms(ctx context.Context, binDir string) error {
 }
 
 // NewSite returns an empty site that runs the programs in binDir. Call FormCluster, and then Close.
-func NewSite(t Reporter, binDir string) *Site {
+func NewSite(t *testing.T, binDir string) *Site {
 	return &Site{t: t, binDir: binDir, subnet: firstSubnet}
 }
 

@@ -1,73 +1,169 @@
-package main
+package lifecycle
 
 import (
-	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/tests/integration/lifecycle"
 )
 
-func TestEachFaultFailsTheRun(t *testing.T) {
-	for want, counts := range map[string]tally{
-		"":                   {},
-		"panics: 1":          {Panics: 1},
-		"unreported: 1":      {Unreported: 1},
-		"remedies failed: 1": {RemediesFailed: 1},
-		"wrongly trusted: 2": {WronglyTrusted: 2},
-		"false alarms: 1":    {FalseAlarms: 1},
-	} {
-		counts.Mishaps = 1
-		p := newPlayer(t.Context(), "", 7)
-		p.current = counts
-		p.recordMishap("cloned")
+const (
+	mishapsPerSequence = 3
+	reportLimit        = 2 * time.Minute
+)
 
-		var f figures
-		err := f.judgeSequences([]*player{newPlayer(t.Context(), "", 6), p})
-		if f.tally != counts {
-			t.Errorf("the figures are %+v, want %+v", f.tally, counts)
+type machine = lifecycle.Machine
+
+// player plays one sequence, as its administrator and as its judge.
+type player struct {
+	*lifecycle.Site
+	t          *testing.T
+	lastNumber int
+	discarded  []*machine
+	judgedLog  map[*machine]int // bytes
+	// truths are the problems that the present mishap really causes.
+	truths map[problem]bool
+}
+
+// playSequence stops at the first mishap that goes wrong.
+func playSequence(t *testing.T, binDir string, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 1))
+	p := &player{Site: lifecycle.NewSite(t, binDir), t: t, lastNumber: 10, judgedLog: map[*machine]int{}}
+
+	defer func() {
+		logs := p.Close()
+		if t.Failed() {
+			t.Logf("%s\nRepeat this with -first %d -sequences 1.", logs, seed)
 		}
+	}()
 
-		isNamed := err != nil && strings.HasPrefix(err.Error(), "seed 7") && strings.HasSuffix(err.Error(), "cloned: "+want)
-		if want == "" && err != nil || want != "" && !isNamed {
-			t.Errorf("%+v: got %v, want %q", counts, err, want)
+	p.FormCluster(3)
+
+	for i := 0; i < mishapsPerSequence && !t.Failed(); i++ {
+		m := mishaps[random.IntN(len(mishaps))]
+		p.playMishap(m, p.Hosts[random.IntN(len(p.Hosts))])
+	}
+}
+
+func (p *player) playMishap(m mishap, victim *machine) {
+	p.t.Logf("=== %s: %s", victim.Name, m.name)
+	p.truths = map[problem]bool{}
+
+	defer p.judgeLogs()
+
+	m.play(p, victim)
+	p.Await(p.CheckHealthy)
+	p.Admin.Run("headroom renew") // the daily timer
+	p.judgeTrust()
+}
+
+func (p *player) judgeTrust() {
+	for _, discarded := range p.discarded {
+		for _, h := range p.Hosts {
+			if h.Accepts(discarded) {
+				p.t.Errorf("%s accepts the discarded %s", h.Name, discarded.Name)
+			}
 		}
 	}
 }
 
-const unreachableLine = `level=WARN msg="a problem has begun" code=host_unreachable problem="hv1: it does not answer"` + "\n"
+// readNewLogs returns the part of each agent's log that is not judged yet.
+func (p *player) readNewLogs() map[*machine]string {
+	logs := map[*machine]string{}
+	for _, h := range slices.Concat(p.Hosts, p.discarded) {
+		logs[h] = h.ReadLog()[p.judgedLog[h]:]
+	}
 
-func TestLogsAreJudged(t *testing.T) {
-	for log, want := range map[string]tally{
-		unreachableLine:          {},
-		"panic: runtime error\n": {Panics: 1},
-		strings.ReplaceAll(unreachableLine, "hv1", "hv2"): {FalseAlarms: 1},
-	} {
-		host := &machine{Name: "hv1"}
-		p := &player{truths: map[[2]string]bool{}, judgedLog: map[*machine]int{}}
-		p.noteOutage(host)
+	return logs
+}
 
-		p.judgeLog(host, log)
-		if p.current != want {
-			t.Errorf("%q counts as %+v, want %+v", log, p.current, want)
+func (p *player) judgeLogs() {
+	for h, log := range p.readNewLogs() {
+		p.judgedLog[h] += len(log)
+
+		for _, line := range findFaults(log, p.truths) {
+			p.t.Errorf("a panic or a false alarm of %s: %s", h.Name, line)
 		}
 	}
 }
 
-func TestProblemMustBeLogged(t *testing.T) {
-	logs := map[*machine]string{{}: unreachableLine}
-	if err := checkLogged(logs, "host_unreachable", "hv1"); err != nil {
-		t.Error(err)
-	}
-	if checkLogged(logs, "host_unreachable", "hv2") == nil || checkLogged(logs, "host_replaced", "hv1") == nil {
-		t.Error("another problem's line is accepted")
+// noteOutage says that these hosts are really unreachable for a while.
+func (p *player) noteOutage(hosts ...*machine) {
+	for _, h := range hosts {
+		p.truths[problem{"host_unreachable", h.Name}] = true
+		p.truths[problem{"connection_failed", h.Name}] = true
 	}
 }
 
-func TestMissingReportAndRemedyAbort(t *testing.T) {
-	p := &player{}
-	if catchAbort(func() { p.requireReported(errors.New("not listed")) }) == nil || p.current.Unreported != 1 {
-		t.Errorf("an unreported mishap counts as %+v", p.current)
+// awaitProblem waits until a host lists the problem and a host logs it, and returns its remedy.
+func (p *player) awaitProblem(code, host string) advice {
+	awaited := problem{code, host}
+	p.truths[awaited] = true
+
+	var remedy string
+
+	err := p.Poll(reportLimit, func() error {
+		list := p.ListProblems()
+
+		i := slices.IndexFunc(list, func(x api.HealthProblem) bool { return awaited == problem{x.Code, x.Host} })
+		if i < 0 {
+			return fmt.Errorf("it is not among %+v", list)
+		}
+
+		remedy = list[i].Remedy
+
+		for _, log := range p.readNewLogs() {
+			if isLogged(log, awaited) {
+				return nil
+			}
+		}
+
+		return fmt.Errorf("it is listed, but no log has a line about it that matches %s", problemLine)
+	})
+	if err != nil {
+		p.t.Fatalf("%v is not reported: %v", awaited, err)
 	}
-	if catchAbort(func() { advice{p, "call for help"}.runOn(nil, "headroom renew") }) == nil {
-		t.Error("a remedy without its command is accepted")
+
+	return advice{p, remedy}
+}
+
+// expectFailure runs a command that must fail, and returns what it prints.
+func (p *player) expectFailure(m *machine, command string) advice {
+	out, err := m.Try(command)
+	if err == nil {
+		p.t.Fatalf("%s has not failed on %s", command, m.Name)
 	}
+
+	return advice{p, out}
+}
+
+// advice is a printed remedy.
+type advice struct {
+	p    *player
+	text string
+}
+
+// requireText ends the test unless the advice has the words that justify the administrator's next step.
+func (a advice) requireText(words string) {
+	if !strings.Contains(a.text, words) {
+		a.p.t.Fatalf("%q is not advised by: %s", words, a.text)
+	}
+}
+
+// runOn runs the advised command that begins with a prefix, exactly as it is printed.
+func (a advice) runOn(m *machine, prefix string) {
+	a.requireText("`" + prefix)
+	_, rest, _ := strings.Cut(a.text, "`"+prefix)
+	arguments, _, _ := strings.Cut(rest, "`")
+	m.Run(prefix + arguments)
+}
+
+func (a advice) joinAgain(m *machine) {
+	a.requireText("`headroom join`")
+	a.p.Join(m, "")
 }

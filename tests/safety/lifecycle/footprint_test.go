@@ -1,22 +1,20 @@
-package main
+package lifecycle
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
 	"slices"
-	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,24 +24,21 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/simulated"
 	"headroom/bpf"
-	"headroom/tests/bench/report"
-	"headroom/tests/bench/runner"
 	"headroom/tests/sites"
+	"headroom/tests/testutil/require"
 )
 
 const (
 	// footprintTime includes the hourly work.
 	footprintTime = 61 * time.Minute
 	// fullestTime is just before the open chunks are sealed.
-	fullestTime   = 54 * time.Minute
-	largeHostVMs  = 300
-	footprintText = "One agent with the default settings restarts with its real database, which has 90 days of all default signals for each VM. " +
-		"It answers a report on the 90 days, trains its forecasters, runs for an hour of virtual time, and compacts the database. " +
-		"The report's CPU time includes the start. The writes include that compaction, as if it were due every hour. " +
-		"The counters and the history are synthetic, and the agent has no peers, so eBPF and gossip are not included. The CPU time includes the simulation. " +
-		"RSS does not include the page cache.\n\n" +
-		"The last column is that of the first start after an upgrade, before any forecaster is trained. The history is then split into periods, " +
-		"and one last compaction maps all of its old tables; the kernel can reclaim those pages."
+	fullestTime = 54 * time.Minute
+)
+
+var (
+	footprintVMs  = flag.Int("vms", 100, "`number` of VMs of TestFootprint")
+	footprintFile = flag.String("footprint", "", "write what TestFootprint measures to this `file`, as JSON")
+	heapProfile   = flag.String("heapprofile", "", "write a profile of TestFootprint's live heap to this `file`")
 )
 
 type footprint struct {
@@ -53,51 +48,38 @@ type footprint struct {
 	WrittenGBDay    float64 `json:"written_gb_day"`
 	DiskMB          float64 `json:"disk_mb"`
 	FirstReportCPUS float64 `json:"first_report_cpu_s"`
-	UpgradeRSSMiB   float64 `json:"upgrade_rss_mib"`
+	// UpgradeRSSMiB is the peak of the first start after an upgrade, which splits the history into periods.
+	UpgradeRSSMiB float64 `json:"upgrade_rss_mib"`
 }
 
-// measureFootprints starts a process for each size, so that none inherits the memory of another.
-func measureFootprints(ctx context.Context) (map[int]footprint, error) {
-	bySize := map[int]footprint{}
-	for _, vms := range []int{20, largeHostVMs} {
-		var child figures
-		out, err := exec.CommandContext(ctx, "/proc/self/exe", "-footprint", strconv.Itoa(vms)).Output()
-		if err := errors.Join(err, json.Unmarshal(out, &child)); err != nil {
-			return bySize, fmt.Errorf("%d VMs: %w: %s", vms, err, out)
-		}
-		bySize[vms] = *child.Footprint
-	}
-	return bySize, nil
-}
+// TestFootprint restarts an agent whose real database has 90 days of all default signals for each VM. The agent
+// answers a report on them, trains its forecasters, runs for an hour, and compacts the database. It must lose nothing.
+// The figures are those of the whole process, so they hold only if this test runs alone.
+func TestFootprint(t *testing.T) {
+	require.Release(t)
+	agent.LimitGarbage(t.Context())
 
-func (f *figures) addFootprints(bySize map[int]footprint) {
-	table := "| VMs | CPU, % of a core | peak RSS, MiB | written, GB a day | on disk, MB | first report, CPU seconds | peak RSS at the upgrade, MiB |\n" +
-		"| --: | --: | --: | --: | --: | --: | --: |\n"
-	for _, vms := range slices.Sorted(maps.Keys(bySize)) {
-		used := bySize[vms]
-		table += fmt.Sprintf("| %d | %.2f | %.0f | %.1f | %.0f | %.1f | %.0f |\n",
-			vms, used.CPUPercent, used.PeakRSSMiB, used.WrittenGBDay, used.DiskMB, used.FirstReportCPUS, used.UpgradeRSSMiB)
-	}
-	large := bySize[largeHostVMs]
-	f.PeakRSS300 = math.Round(large.PeakRSSMiB)
-	f.Written300 = math.Round(10*large.WrittenGBDay) / 10
-	f.FirstReportCPU = math.Round(10*large.FirstReportCPUS) / 10
-	report.PrintSection("Footprint", footprintText, table)
-}
-
-func measureFootprint(ctx context.Context, vms int) (*footprint, error) {
-	agent.LimitGarbage(ctx)
 	var used footprint
-	hasPassed := runner.RunTest("footprint", func(t *testing.T) {
-		sites.Run(t, "auto", func(s *sites.Site) { used = runLargeHost(s, vms) })
-	})
-	if !hasPassed {
-		return nil, errors.New("the agent has failed")
+
+	sites.Run(t, "auto", func(s *sites.Site) { used = runLargeHost(s, *footprintVMs) })
+	t.Logf("%+v", used)
+
+	if *footprintFile != "" {
+		encoded, err := json.Marshal(used)
+		failOnError(t, err)
+		failOnError(t, os.WriteFile(*footprintFile, encoded, 0o644))
 	}
-	return &used, nil
+}
+
+func readCPUTime(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	failOnError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 func failOnError(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,18 +126,17 @@ func runLargeHost(s *sites.Site, vms int) (used footprint) {
 	used.UpgradeRSSMiB = readPeakRSSMiB(s.T)
 
 	resetPeakRSS(s.T)
-	cpuBefore, writtenBefore := runner.CPUTime(), readWrittenGB(s.T)
+	cpuBefore, writtenBefore := readCPUTime(s.T), readWrittenGB(s.T)
 	h.store = openHistory(s.T, history.Options{Dir: h.dir})
 	defer h.store.Close()
 	h.StartAgent()
 	defer h.StopAgent()
 	h.askForReport()
-	used.FirstReportCPUS = (runner.CPUTime() - cpuBefore).Seconds()
-	fmt.Fprintf(os.Stderr, "%d VMs: the first report took %.1f CPU seconds\n", vms, used.FirstReportCPUS)
+	used.FirstReportCPUS = (readCPUTime(s.T) - cpuBefore).Seconds()
 	time.Sleep(fullestTime)
 	used.LiveHeapMiB = measureLiveHeapMiB(s.T)
 	time.Sleep(footprintTime - fullestTime)
-	used.CPUPercent = 100 * (runner.CPUTime() - cpuBefore).Hours() / footprintTime.Hours()
+	used.CPUPercent = 100 * (readCPUTime(s.T) - cpuBefore).Hours() / footprintTime.Hours()
 	used.DiskMB = float64(h.store.Stats().DiskBytes) / 1e6
 	written := readWrittenGB(s.T) - writtenBefore
 	written += h.provokeCompaction()
