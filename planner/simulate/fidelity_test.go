@@ -87,24 +87,17 @@ func checkFigures(t *testing.T, s Setup, tolerance float64, list []figures) {
 	}
 }
 
-// TestCloudSimFidelity holds CloudSim's policies to their results, within 1 %. If HEADROOM_TRACES names a
-// folder of unpacked traces, it compares the day 20110303 with the output of CloudSim 3.0.3. The figures
-// of the made day are not CloudSim's: they are those of this code at a time when that comparison passed.
+// TestCloudSimFidelity holds CloudSim's policies to their results, within 1 %. The figures of the made day
+// are not CloudSim's: they are those of this code at a time when tests/safety/planner agreed with CloudSim 3.0.3.
 func TestCloudSimFidelity(t *testing.T) {
 	checkFigures(t, madeDay(4096), 0.01, []figures{
 		{"dvfs", 62.37, 0}, {"thr-mmt-0.8", 16.00, 2732}, {"iqr-mmt-1.5", 16.61, 2985},
 		{"mad-mmt-2.5", 16.19, 2831}, {"lr-mmt-1.2", 12.92, 1783}, {"lr-mc-1.2", 11.59, 1244},
 	})
-	if root := os.Getenv("HEADROOM_TRACES"); root != "" {
-		checkFigures(t, planetlab(t, root, "20110303", 800, 4096), 0.01, []figures{
-			{"dvfs", 802.75, 0}, {"thr-mmt-0.8", 192.62, 26711}, {"iqr-mmt-1.5", 189.98, 26282},
-			{"mad-mmt-2.5", 185.79, 26556}, {"lr-mmt-1.2", 163.48, 27859}, {"lr-mc-1.2", 151.07, 23380},
-		})
-	}
 }
 
 // TestCorrectedCloudSim does the same with a CloudSim that enforces memory and deletes no VM,
-// on hosts with 16 GiB.
+// on hosts with 16 GiB. If HEADROOM_TRACES names a directory of unpacked traces, it also compares the day 20110303.
 func TestCorrectedCloudSim(t *testing.T) {
 	checkFigures(t, madeDay(16384).Corrected(), 0.01, []figures{
 		{"lr-mmt-1.2", 18.85, 172}, {"iqr-mmt-1.5", 19.26, 489}, {"thr-mmt-0.8", 18.77, 143},

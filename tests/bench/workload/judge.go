@@ -164,34 +164,3 @@ func (s *Site) SumDemandAbove(cores float64) float64 {
 	}
 	return SumExcess(total[s.SettleSeconds():], cores)
 }
-
-const (
-	// An overload is lasting after lastingMinutes, and ends with pauseMinutes in which the demand fits.
-	lastingMinutes = 5
-	pauseMinutes   = 2
-)
-
-// SumLastingOverload returns the part of the loss that arises in lasting overloads while no VM is leaving the host.
-func (s *Site) SumLastingOverload(migrations []Migration) (lost float64) {
-	for host, loads := range s.ListLoads(SortByEnd(migrations)) {
-		cores := float64(s.Hosts[host].PEs)
-		began, latest := 0, -pauseMinutes
-		for minute := s.SettleSeconds() / 60; minute < len(loads)/60; minute++ {
-			seconds := loads[60*minute:][:60]
-			if SumExcess(seconds, 0) <= 60*cores {
-				continue
-			}
-			if minute-latest > pauseMinutes {
-				began = minute
-			}
-			latest = minute
-			isLeaving := func(m Migration) bool {
-				return m.From == host && int(m.Start)/60 <= minute && minute <= int(m.End)/60
-			}
-			if minute-began >= lastingMinutes && !slices.ContainsFunc(migrations, isLeaving) {
-				lost += SumExcess(seconds, cores)
-			}
-		}
-	}
-	return lost
-}

@@ -54,14 +54,6 @@ func TestLocalDiskSlowsNoVM(t *testing.T) {
 	}
 }
 
-func TestLastingOverloadExcludesItsBeginningAndCopies(t *testing.T) {
-	s := NewCrowdedSite(FastSettleSeconds + 3600)
-	left := Migration{To: 1, Start: FastSettleSeconds + 1200, End: FastSettleSeconds + 1500}
-	if got, want := s.SumLastingOverload([]Migration{left}), 2.0*(1200-300); got != want {
-		t.Errorf("got %v core-seconds, want %v", got, want)
-	}
-}
-
 func TestOracleAndBaselinesRelieveACrowdedHost(t *testing.T) {
 	s := NewCrowdedSite(6 * 3600).WithHardware(LocalDisks)
 	if migrations := s.PlayOracle(); len(migrations) != 1 || s.JudgeMigrations(migrations).Lost != 0 {
