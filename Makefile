@@ -12,7 +12,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release test-newest test-proxmox newest-hypervisor machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
-        promises reference lab-up lab-down bench-faults bench-tunnel bench-harm bench-drain bench-storage bench-slots bench-replay bench-sites bench-interfaces bench-assess bench-managers bench-footprint bench-runway
+        promises reference lab-up lab-down bench-faults bench-tunnel bench-harm bench-drain bench-storage bench-slots bench-replay bench-interfaces bench-assess bench-managers bench-footprint bench-runway
 
 all: build
 
@@ -203,9 +203,6 @@ bench-storage: deps build deb ## stall, fill and flood real Ceph and NFS (ARGS='
 	@.ci/deps machines
 	@.ci/deps bench-storage
 	@$(GO) run ./tests/safety/storage -bin $(BIN) $(ARGS)
-
-bench-sites: ## play an operator on random sites in virtual time (ARGS='-first 23 -sites 1' for one)
-	@GOGC=400 $(GO) run ./tests/safety/sites -traces "$(TRACES)" $(ARGS)
 
 SCHEMA ?=
 bench-managers: $(if $(filter clusters,$(ARGS)),,deps build deb) ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)

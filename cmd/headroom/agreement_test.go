@@ -4,15 +4,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"html"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -31,10 +28,10 @@ import (
 var (
 	agreementFirst = flag.Uint64("agreement.first", 1, "the first `seed` of TestAgreement")
 	agreementSites = flag.Uint64("agreement.sites", 12, "`number` of sites of TestAgreement")
-	agreementOut   = flag.String("agreement.out", "", "`directory` for SEED.json with the result of each site, whose findings then fail no test")
 )
 
-// TestAgreement plays random sites with the real commands, the web UI and top. `make bench-sites ARGS='-only agreement'` plays more.
+// TestAgreement plays random sites with the real commands, the web UI and top.
+// It is not in the table of tests/sites, because no other package can import these front ends.
 func TestAgreement(t *testing.T) {
 	require.Time(t)
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
@@ -51,24 +48,10 @@ func TestAgreement(t *testing.T) {
 			}
 			result := play(t, &site, frontEnds{t})
 
-			if *agreementOut != "" {
-				writeAgreementResult(t, seed, result)
-				return
-			}
 			for figure, findings := range result.Findings {
 				t.Errorf("%s:\n%s", figure, strings.Join(findings, "\n"))
 			}
 		})
-	}
-}
-
-func writeAgreementResult(t *testing.T, seed uint64, result agreement.Result) {
-	encoded, err := json.Marshal(result)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(*agreementOut, fmt.Sprint(seed, ".json")), encoded, 0o644); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"headroom/agent"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/tests/testutil/require"
 )
 
 func checkAlerts(t *testing.T, inc AlertIncident) AlertResult {
@@ -50,13 +51,22 @@ func TestAlertsArriveOnce(t *testing.T) {
 	}
 }
 
-func TestAlertSeeds(t *testing.T) {
-	seeds := []uint64{2, 3, 4, 13}
-	if *seed != 0 {
-		seeds = []uint64{*seed}
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkAlerts(t, DrawAlertIncident(seed)) })
+func TestAlertsArriveWhileOnlyTheClusterNetworkIsDown(t *testing.T) {
+	require.Release(t)
+
+	for name, c := range map[string]struct {
+		hosts []int
+		most  int
+	}{
+		"all hosts": {nil, 12},
+		"one host":  {[]int{4}, 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := checkAlerts(t, AlertIncident{Hosts: 8, Outages: []Outage{{Kind: MeshDown, Hosts: c.hosts, Until: 5}}})
+			if len(r.Messages) > c.most {
+				t.Errorf("%d messages, want at most %d", len(r.Messages), c.most)
+			}
+		})
 	}
 }
 

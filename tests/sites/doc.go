@@ -8,4 +8,6 @@
 //
 // Uneven, [Sleeping] and [Messy] sites test load balancing, sleep, and incidents such as crashes. On all of
 // them, each optional migration is judged by the ground truth: see [HarmfulMigration].
+//
+// The table in random_test.go has every kind of random site, for CI and for releases.
 package sites

@@ -1,7 +1,6 @@
 package sites
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -214,14 +213,6 @@ func TestSwapIsCompleted(t *testing.T) {
 			s.T.Errorf("%s has followed %s after %v", migrations[1].VM, migrations[0].VM, gap)
 		}
 	})
-}
-
-// TestMessySeeds plays a random site with incidents. `make bench-sites` plays many more.
-func TestMessySeeds(t *testing.T) {
-	require.Time(t)
-	for _, f := range PlayMessy(t, DrawMessy(cmp.Or(*seed, 2))).Findings {
-		t.Errorf("%s: %s\n%s", f.Fault, f.Text, f.Before)
-	}
 }
 
 func TestArrivingVMIsNotTheHostsOwnMemory(t *testing.T) {

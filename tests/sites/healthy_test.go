@@ -6,11 +6,19 @@ import (
 	"headroom/tests/testutil/require"
 )
 
-// The part agreement of bench-sites plays a week.
 func TestHealthyDaySendsNoNotification(t *testing.T) {
 	require.Time(t)
 
 	if notifications := PlayHealthyDays(t, 1); len(notifications) > 0 {
+		t.Errorf("%q", notifications)
+	}
+}
+
+func TestHealthyWeekSendsNoNotification(t *testing.T) {
+	require.Release(t)
+	t.Parallel()
+
+	if notifications := PlayHealthyDays(t, 7); len(notifications) > 0 {
 		t.Errorf("%q", notifications)
 	}
 }

@@ -202,15 +202,3 @@ func TestDryRunKnowsTheLearnedBalloonLimit(t *testing.T) {
 		}
 	})
 }
-
-func TestRandomMemorySites(t *testing.T) {
-	for seed := range uint64(2) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			r := PlayMemorySite(t, DrawMemorySite(seed), 2*float64(seed))
-			if len(r.LackedGiB) > 0 || r.Failover == FailoverWronglyOK || r.WasDrainPromised && !r.WasDrained || r.Migrations == 0 {
-				t.Errorf("%+v", r)
-			}
-		})
-	}
-}

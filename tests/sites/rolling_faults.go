@@ -39,8 +39,8 @@ const (
 var RollingFaults = []RollingFault{KilledClient, FailingCommand, HostStaysDown, SecondOperator, TooFewVotes, PinnedVM, DyingVM,
 	ShortWindow, ConditionalReboots, LongDrains, SlowMaintenanceMode}
 
-// needsOperator reports whether a run may stop for the fault.
-func (f RollingFault) needsOperator() bool {
+// NeedsOperator reports whether a run may stop for the fault.
+func (f RollingFault) NeedsOperator() bool {
 	return f != ConditionalReboots && f != LongDrains && f != SlowMaintenanceMode
 }
 

@@ -24,7 +24,7 @@ func (o *RollingOperator) finish(awaitOther func()) {
 		stop, isStop := errors.AsType[*rolling.StopError](err)
 		if err == nil {
 			err = o.returnToSkipped(result.Notes)
-		} else if isStop && stops < maxStops && r.Fault.needsOperator() {
+		} else if isStop && stops < maxStops && r.Fault.NeedsOperator() {
 			err = o.followRemedy(stop)
 		}
 		if err != nil {

@@ -140,12 +140,3 @@ func TestGuestsReturnIfFailoverIsWorse(t *testing.T) {
 		}
 	})
 }
-
-func TestTenHostsSettleWithoutHarm(t *testing.T) {
-	require.Time(t)
-
-	result := PlaySettling(t, 1, true)
-	if result.IsFaulty() || float64(result.Migrations) > 0.7*2*float64(result.Guests) {
-		t.Errorf("%+v", result)
-	}
-}

@@ -16,17 +16,6 @@ import (
 	"headroom/tests/testutil/require"
 )
 
-func TestRollingMaintenanceSurvivesFaults(t *testing.T) {
-	require.Time(t)
-	for seed, fault := range RollingFaults {
-		t.Run(string(fault), func(t *testing.T) {
-			if r := PlayRolling(t, uint64(seed)); len(r.Unsafe) > 0 || r.Stuck != "" || r.NotHome > 0 || (r.Stops > 0) != fault.needsOperator() {
-				t.Errorf("%+v", r)
-			}
-		})
-	}
-}
-
 // runRolling runs three hosts with one VM each.
 func runRolling(t *testing.T, fn func(*Site, *RollingOperator)) {
 	require.Time(t)

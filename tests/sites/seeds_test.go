@@ -1,8 +1,6 @@
 package sites
 
 import (
-	"flag"
-	"fmt"
 	"go/parser"
 	"go/token"
 	"slices"
@@ -11,36 +9,6 @@ import (
 
 	"headroom/tests/testutil/require"
 )
-
-var seed = flag.Uint64("seed", 0, "play only this seed")
-
-// TestSeeds plays random sites. `make bench-sites` plays many more.
-//
-//ci:raced
-func TestSeeds(t *testing.T) {
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
-	switch {
-	case *seed != 0:
-		seeds = []uint64{*seed}
-	case testing.Short():
-		seeds = nil
-		for n := uint64(1); len(seeds) < 3; n++ {
-			if len(Draw(n).Hosts) == 2+len(seeds)/2 { // small ones are quick
-				seeds = append(seeds, n)
-			}
-		}
-	}
-	for _, n := range seeds {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			found := Play(t, Draw(n)).Findings
-			if len(found) == 0 {
-				return
-			}
-			small := Shrink(Draw(n), func(s Scenario) bool { return new(Play(t, s)).Count(found[0].Fault) > 0 })
-			t.Errorf("%s: %s\nThis small test fails in the same way:\n\n%s", found[0].Fault, found[0].Text, small.FormatTest(fmt.Sprint("Seed", n)))
-		})
-	}
-}
 
 // TestDenseSeed plays the first steps on a random site with dense hosts, churn and unequal cores.
 func TestDenseSeed(t *testing.T) {

@@ -38,19 +38,6 @@ type SituationResult struct {
 	BrokenPreferences, RestoredPreferences                                int
 }
 
-// Add adds the result of another situation.
-func (r *SituationResult) Add(other SituationResult) {
-	r.LowLostCS += other.LowLostCS
-	r.ControlLostCS += other.ControlLostCS
-	r.MovedForLow += other.MovedForLow
-	r.NeedlessHighMigrations += other.NeedlessHighMigrations
-	r.HostsAsleep += other.HostsAsleep
-	r.DelayedReliefs += other.DelayedReliefs
-	r.SlowDestinations += other.SlowDestinations
-	r.BrokenPreferences += other.BrokenPreferences
-	r.RestoredPreferences += other.RestoredPreferences
-}
-
 // situationPlay is a Situation that runs. A control draws the same numbers from the same seed.
 type situationPlay struct {
 	*Site

@@ -6,24 +6,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/tests/testutil/require"
 )
-
-func TestSituationsThatUsersHaveReported(t *testing.T) {
-	require.Time(t)
-	for _, situation := range Situations {
-		t.Run(situation.Name, func(t *testing.T) {
-			t.Parallel()
-			r := situation.Play(t, 1)
-			faults := r.MovedForLow + r.NeedlessHighMigrations + r.HostsAsleep + r.DelayedReliefs + r.SlowDestinations
-			if faults > 0 || r.LowLostCS > 2*r.ControlLostCS || r.RestoredPreferences < r.BrokenPreferences {
-				t.Errorf("%+v", r)
-			}
-
-			t.Logf("%+v", r)
-		})
-	}
-}
 
 func (h *Host) addRule(vm string, rule api.Rule) {
 	Ask[api.VMRules](h, "POST /vms/"+vm+"/rules", api.RuleChange{Add: []api.Rule{rule}})

@@ -284,15 +284,6 @@ func TestNoHostPutsAnotherToSleep(t *testing.T) {
 	})
 }
 
-func TestSleepingSite(t *testing.T) {
-	require.Time(t)
-	t.Parallel()
-	out := PlaySleeping(t, DrawSleeping(1))
-	if len(out.Findings) > 0 || out.Sleeps == 0 || out.Needs == 0 {
-		t.Errorf("%+v", out)
-	}
-}
-
 func newFixedAnswer(answer []byte) mesh.Handler {
 	return func(context.Context, mesh.HostID, []byte) ([]byte, error) { return answer, nil }
 }

@@ -1,40 +1,11 @@
 package capacitypages
 
 import (
-	"flag"
-	"fmt"
 	"strings"
 	"testing"
 
 	"headroom/tests/testutil/require"
 )
-
-var (
-	firstSeed = flag.Uint64("first", 1, "the first `seed` of TestRandomSites")
-	siteCount = flag.Uint64("sites", 9, "`number` of sites of TestRandomSites")
-)
-
-func TestRandomSites(t *testing.T) {
-	require.Time(t)
-
-	seeds := []uint64{91098} // on version 8, a VM takes a part of its host's own use along
-	for i := range *siteCount {
-		seeds = append(seeds, *firstSeed+i)
-	}
-
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-
-			outcome := Play(t, seed)
-			for _, tally := range []Tally{outcome.Contradictions, outcome.WrongFigures, outcome.FailedRemedies} {
-				if tally.Comparisons == 0 || len(tally.Failures) > 0 {
-					t.Errorf("of %d comparisons:\n%s", tally.Comparisons, strings.Join(tally.Failures, "\n"))
-				}
-			}
-		})
-	}
-}
 
 func TestJudgeNoticesFalsePages(t *testing.T) {
 	require.Time(t)

@@ -1,39 +1,9 @@
 package verdicts
 
 import (
-	"flag"
 	"fmt"
 	"testing"
-
-	"headroom/tests/testutil/require"
 )
-
-var (
-	firstPageSeed = flag.Uint64("pages.first", 1, "the first `seed` of TestPagesTellOneStory")
-	pageSites     = flag.Uint64("pages.sites", 3, "`number` of sites of TestPagesTellOneStory")
-)
-
-func TestPagesTellOneStory(t *testing.T) {
-	require.Time(t)
-
-	seeds := []uint64{91086} // a loss hovers at its threshold, on a disk whose limit is not known
-	for i := range *pageSites {
-		seeds = append(seeds, *firstPageSeed+i)
-	}
-
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-
-			result := PlayPages(t, seed)
-			t.Logf("%s: %q, %d remedies", result.Shape, result.Headlines, result.Remedies)
-
-			if faults := result.String(); faults != "" {
-				t.Error(faults)
-			}
-		})
-	}
-}
 
 // The first page is that of release 0.9.0 during an upload.
 func TestJudgeFindsAPageThatContradictsItself(t *testing.T) {

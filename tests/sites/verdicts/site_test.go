@@ -1,7 +1,6 @@
 package verdicts
 
 import (
-	"math"
 	"testing"
 	"time"
 
@@ -9,29 +8,7 @@ import (
 	"headroom/agent/api/apitest"
 	"headroom/agent/simulated"
 	"headroom/tests/sites"
-	"headroom/tests/testutil/require"
 )
-
-func TestStatementsHoldOnARandomSite(t *testing.T) {
-	require.Time(t)
-	const seed, maxWrongShare = 1002, 0.05
-	all, wrong := map[Kind]float64{}, map[Kind]float64{}
-	for _, s := range PlaySite(t, seed) {
-		all[s.Kind]++
-		if len(s.Contradictions) > 0 {
-			t.Error(s)
-		} else if s.IsFaulty() {
-			t.Log(s)
-			wrong[s.Kind]++
-		}
-	}
-	for _, kind := range append([]Kind{Agreement}, Kinds...) {
-		allowed := math.Ceil(maxWrongShare * (all[kind] - 1)) // one site has few statements of some kinds
-		if all[kind] == 0 || wrong[kind] > allowed {
-			t.Errorf("%s: %v of %v statements are wrong", kind, wrong[kind], all[kind])
-		}
-	}
-}
 
 func TestJudgeRefutesCalmAnswersAboutAnOverloadedHost(t *testing.T) {
 	sites.Run(t, "advise", func(s *sites.Site) {
