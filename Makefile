@@ -12,7 +12,7 @@ BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm dist clean play demo check quick test test-machines test-release test-newest test-proxmox newest-hypervisor machine-images unit lint fmt tidy generate openapi examples verify-generate fuzz \
-        promises reference lab-up lab-down bench-faults bench-tunnel bench-harm bench-drain bench-storage bench-slots bench-replay bench-interfaces bench-assess bench-managers bench-footprint bench-runway
+        promises reference lab-up lab-down bench-faults bench-tunnel bench-slots bench-replay bench-interfaces bench-assess bench-footprint bench-runway
 
 all: build
 
@@ -186,26 +186,3 @@ bench-footprint: deps build ## measure what the agent costs on real libvirt, wit
 
 bench-runway: ## score the runway on recorded growth (GROWTH=DIR); writes tests/bench/results/runway.md
 	@$(GO) run ./tests/bench/runway -data "$(GROWTH)" -doc tests/bench/results/runway.md $(ARGS)
-
-## Safety suites, see tests/safety
-
-# It takes half an hour. Runs with ARGS='-out bin/harm.jsonl -limit 10m' add up until all is played.
-bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-match CD' for some)
-	@$(GO) run ./tests/safety/harm -bin $(BIN) $(ARGS)
-
-# Runs with ARGS='-out bin/drain.jsonl -only PARTS' add up until all is played.
-bench-drain: build ## migrate the VMs that common tools create, and time drains (ARGS='-only shapes -match kcli' for some)
-	@.ci/deps bench-drain
-	@$(GO) run ./tests/safety/drain -bin $(BIN) $(ARGS)
-
-# Runs with ARGS='-out bin/storage.jsonl -only PARTS' add up until all is played.
-bench-storage: deps build deb ## stall, fill and flood real Ceph and NFS (ARGS='-only outage' for a part)
-	@.ci/deps machines
-	@.ci/deps bench-storage
-	@$(GO) run ./tests/safety/storage -bin $(BIN) $(ARGS)
-
-SCHEMA ?=
-bench-managers: $(if $(filter clusters,$(ARGS)),,deps build deb) ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
-	@$(if $(filter clusters,$(ARGS)),,.ci/deps machines)
-	@$(GO) run ./tests/safety/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" $(ARGS)
-
