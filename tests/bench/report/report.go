@@ -3,7 +3,7 @@
 // with what a reader needs to judge the figures: date, version, commit, command, machine
 // and kernel. Nothing in such a page is written by hand.
 //
-// The package is for the commands below tests/bench and tests/safety. It must not import any other
+// The package is for the commands below tests/bench. It must not import any other
 // package of headroom.
 package report
 
@@ -59,13 +59,8 @@ func (p *Page) AddSection(title, howToRead, table string) {
 
 // ShowSection prints a section, too, for who runs the benchmark.
 func (p *Page) ShowSection(title, howToRead, table string) {
-	PrintSection(title, howToRead, table)
-	p.AddSection(title, howToRead, table)
-}
-
-// PrintSection prints a table that belongs to no page.
-func PrintSection(title, howToRead, table string) {
 	fmt.Printf("%s: %s\n\n%s\n", title, howToRead, table)
+	p.AddSection(title, howToRead, table)
 }
 
 // WriteFile writes the page, and creates its directory if there is none.

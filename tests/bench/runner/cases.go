@@ -13,7 +13,7 @@ import (
 )
 
 // Cases has the latest result of each named case of a long benchmark, including those of earlier runs with the same file.
-// After [Cases.Begin] or [Cases.Load] it is safe for concurrent use.
+// After [Cases.Load] it is safe for concurrent use.
 type Cases[T any] struct {
 	// File keeps the results; empty: none does.
 	File  string
@@ -44,13 +44,7 @@ func (c *Cases[T]) DefineFlags() {
 	flag.DurationVar(&c.Limit, "limit", 24*time.Hour, "begin no case after this time")
 }
 
-// Begin begins a run without a page, and reads the earlier results.
-func (c *Cases[T]) Begin() error {
-	_, err := c.readEntries()
-	return err
-}
-
-// Load is Begin for a run with a page, to which it adds the duration and the commits of the earlier results.
+// Load begins a run. It reads the earlier results, and adds their duration and commits to the page.
 func (c *Cases[T]) Load(page *report.Page) error {
 	c.commit = page.Commit()
 	entries, err := c.readEntries()
@@ -106,10 +100,7 @@ func (c *Cases[T]) IsOpen(name string) bool {
 	return result == nil || c.MayRepeat != nil && c.MayRepeat(result)
 }
 
-// TimeLeft returns for how long cases may still begin.
-func (c *Cases[T]) TimeLeft() time.Duration { return c.Limit - time.Since(c.begun) }
-
 // IsDue reports whether a case is to begin now.
 func (c *Cases[T]) IsDue(name string) bool {
-	return c.Match.MatchString(name) && c.IsOpen(name) && c.TimeLeft() > 0
+	return c.Match.MatchString(name) && c.IsOpen(name) && time.Since(c.begun) < c.Limit
 }

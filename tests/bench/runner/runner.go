@@ -1,7 +1,7 @@
-// Package runner is the main function of a benchmark or a safety suite. It gives each one the flag -only, ends it
-// on Ctrl-C, and prints its figures as the last line, one JSON object. A benchmark also gets -doc, to write its page.
+// Package runner is the main function of a benchmark. It gives each one the flags -only and -doc, ends it on Ctrl-C,
+// and prints its figures as the last line, one JSON object.
 //
-// The package is for the commands below tests/bench and tests/safety. Begin at [Main].
+// The package is for the commands below tests/bench. Begin at [Main].
 package runner
 
 import (
@@ -25,7 +25,7 @@ import (
 type Benchmark[F any] struct {
 	// Name is that of the target, make bench-NAME.
 	Name string
-	// Title and Summary begin the page. A safety suite has neither, and no page.
+	// Title and Summary begin the page.
 	Title, Summary string
 	// Parts are the names that -only takes. Without any there is no such flag.
 	Parts []string
@@ -38,7 +38,6 @@ type Benchmark[F any] struct {
 
 // Run is one run of a benchmark.
 type Run struct {
-	// Page is nil in a safety suite.
 	Page *report.Page
 	// Doc is the file of the page; empty: none is written.
 	Doc string
@@ -75,15 +74,12 @@ func Main[F any](b Benchmark[F]) {
 	if len(b.Parts) > 0 {
 		flag.StringVar(&only, "only", "", "measure only these `parts`, separated by commas: "+strings.Join(b.Parts, ", "))
 	}
-	var doc string
-	if b.Title != "" {
-		flag.StringVar(&doc, "doc", "", "write the results to this Markdown `page`")
-	}
+	doc := flag.String("doc", "", "write the results to this Markdown `page`")
 	profile := flag.String("cpuprofile", "", "write a profile for go tool pprof to this `file`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends a part that does not watch ctx
-	if err := runProfiled(*profile, func() error { return b.run(ctx, only, doc, os.Stdout) }); err != nil {
+	if err := runProfiled(*profile, func() error { return b.run(ctx, only, *doc, os.Stdout) }); err != nil {
 		fmt.Fprintf(os.Stderr, "bench-%s: %v\n", b.Name, err)
 		os.Exit(1)
 	}
@@ -107,9 +103,7 @@ func runProfiled(file string, run func() error) error {
 
 func (b Benchmark[F]) run(ctx context.Context, only, doc string, out io.Writer) error {
 	r := &Run{Doc: doc, only: strings.Fields(strings.ReplaceAll(only, ",", " "))}
-	if b.Title != "" {
-		r.Page = report.NewPage(b.Title, b.Summary, "make bench-"+b.Name)
-	}
+	r.Page = report.NewPage(b.Title, b.Summary, "make bench-"+b.Name)
 	for _, part := range r.only {
 		if !slices.Contains(b.Parts, part) {
 			return fmt.Errorf("-only %s: the parts are %s", part, strings.Join(b.Parts, ", "))
