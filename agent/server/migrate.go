@@ -132,17 +132,19 @@ func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name s
 }
 
 // refreshGuest updates a VM of the last inventory from its current definition. The operator may just have
-// removed an obstacle.
+// removed an obstacle. It takes all that the last check before a migration compares, which would otherwise refuse.
 func (s *Source) refreshGuest(vm planner.VM, dom *platform.Domain) planner.VM {
-
 	current := s.opts.DescribeVM(dom)
 	vm.Blockers = current.Blockers.Without(blocker.Container) // migrateOffline asks for that consent
 	vm.MovesDisks = current.MovesDisks
-	vm.Disks = current.Disks
-	vm.Pools = current.Pools
-	vm.Networks = current.Networks
-	vm.Hardware = current.Hardware
+	vm.Requirements = current.Requirements
+	vm.Policy = current.Policy
 	vm.Backup = current.Backup
+
+	if !vm.IsContainer() { // a container's is measured
+		vm.Memory = current.Memory
+	}
+
 	return vm
 }
 

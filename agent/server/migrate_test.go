@@ -41,6 +41,18 @@ func TestRemovedObstacleCountsBeforeNextInventory(t *testing.T) {
 	}
 }
 
+func TestChangedNeedsCountBeforeNextInventory(t *testing.T) {
+	changed := planner.VM{Memory: 2048, Requirements: planner.Requirements{CPUModel: "qemu64"}}
+	changed.Policy.Mode = planner.ModeAdvise
+
+	s := &Source{opts: Options{DescribeVM: func(*platform.Domain) planner.VM { return changed }}}
+	vm := s.refreshGuest(planner.VM{Memory: 1024}, &platform.Domain{})
+
+	if vm.Memory != changed.Memory || vm.CPUModel != changed.CPUModel || vm.Policy.Mode != changed.Policy.Mode {
+		t.Errorf("the hosts would be asked about %v, %q and the mode %q", vm.Memory, vm.CPUModel, vm.Policy.Mode)
+	}
+}
+
 // singleVMDriver finds only the VM with its ID.
 type singleVMDriver struct {
 	Driver
