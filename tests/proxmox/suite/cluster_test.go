@@ -57,7 +57,7 @@ const (
 	// commandTimeout covers a run of maintain.
 	commandTimeout = 20 * time.Minute
 	// patience is how long an agent or HA may take to notice a change, on a busy machine.
-	patience = 3 * time.Minute
+	patience = 2 * time.Minute
 )
 
 // connect prepares the workstation, and asks the nodes for their names.
@@ -124,11 +124,9 @@ func (c *cluster) run(args ...string) result {
 	defer cancel()
 
 	environment := []string{
-		"env", "-u", "HEADROOM_CREDENTIALS", "-u", "XDG_CONFIG_HOME", "-u", "XDG_STATE_HOME",
+		"env", "-u", "HEADROOM_CREDENTIALS", "-u", "HEADROOM_SOCKET", "-u", "XDG_CONFIG_HOME", "-u", "XDG_STATE_HOME",
 		"HOME=" + c.home,
 		"PATH=" + filepath.Join(c.home, "usr/bin") + ":" + os.Getenv("PATH"),
-		// The workstation may have an agent of its own.
-		"HEADROOM_SOCKET=" + filepath.Join(c.home, "none"),
 	}
 
 	var stdout, stderr strings.Builder
@@ -237,7 +235,7 @@ func (c *cluster) showLogsAfterFailure() {
 	}
 
 	for _, n := range c.nodes {
-		const script = "tail -n 25 /var/log/headroom.log 2>/dev/null || journalctl -u headroom -n 25"
+		const script = "tail -n 12 /var/log/headroom.log 2>/dev/null || journalctl -u headroom -n 12 -o cat"
 
 		c.t.Logf("the agent of %s:\n%s", n, c.ssh(n, script).stdout)
 	}

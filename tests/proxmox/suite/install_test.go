@@ -124,5 +124,5 @@ func installUnderPolicy(c *cluster) {
 	c.expectSuccess(c.migrate(web, from, to))
 	c.expectRunsOn(web, to)
 
-	c.awaitOutput("token_expiring", "health")
+	c.awaitOutput("token_expiring", "health --on %s", from)
 }

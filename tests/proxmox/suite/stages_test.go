@@ -133,7 +133,7 @@ func (c *cluster) awaitAgents() {
 	c.t.Helper()
 
 	for _, n := range c.nodes {
-		c.await(2*patience, func() error {
+		c.await(3*patience, func() error {
 			status, err := decode[api.Status](c.headroom("status --json --on %s", n))
 			if err == nil && (!status.Ready || status.Mesh.Alive < len(c.nodes)) {
 				return fmt.Errorf("%s sees %d agents, and says %q", n, status.Mesh.Alive, status.NotReady)
