@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -106,4 +107,25 @@ func TestHungLVMOccupiesOneWorker(t *testing.T) {
 			t.Errorf("%d workers hang, want 1", api.hungWorkers)
 		}
 	})
+}
+
+// oldContentFilter refuses the content types that came with version 9.3, as earlier versions do.
+type oldContentFilter struct{ answers }
+
+func (a oldContentFilter) RoundTrip(r *http.Request) (*http.Response, error) {
+	reply, err := a.answers.RoundTrip(r)
+	if strings.Contains(r.URL.Query().Get("content"), "-vol") {
+		reply.StatusCode = http.StatusBadRequest
+	}
+
+	return reply, err
+}
+
+func TestPoolIsMeasuredBeforeVersion93(t *testing.T) {
+	api := answers{"storage": `[{"storage":"local-lvm","type":"lvmthin","active":1,"avail":60,"total":100}]`}
+
+	pool, err := newNode(t, oldContentFilter{api}).MeasurePool(t.Context(), "local-lvm")
+	if err != nil || pool.Free != 60 {
+		t.Errorf("%+v, %v", pool, err)
+	}
 }

@@ -79,11 +79,14 @@ func (m *Manager) findStorage(ctx context.Context, name string) (storage, bool) 
 	return s, err == nil
 }
 
+// guestContentFilter also selects a storage that only has vm-vol or ct-vol. Versions before 9.3 refuse those two names.
+const guestContentFilter = "images,rootdir"
+
 // MeasurePool asks for the current status of one storage. One of pvedaemon's three workers then contacts every storage
 // with the given content, so only the reservation for a disk copy calls it.
 func (m *Manager) MeasurePool(ctx context.Context, name string) (safety.Pool, error) {
 	c, _ := m.cluster.Last()
-	query := url.Values{"storage": {name}, "content": {strings.Join(guestContent, ",")}}
+	query := url.Values{"storage": {name}, "content": {guestContentFilter}}
 	all, err := m.fetchStorages(ctx, "/nodes/"+url.PathEscape(c.node)+"/storage?"+query.Encode())
 	if err != nil {
 		return safety.Pool{}, err
