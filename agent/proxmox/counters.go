@@ -27,7 +27,7 @@ const (
 )
 
 // sharedTypes are the storage types that are shared whatever their configuration says.
-var sharedTypes = []string{"nfs", "cifs", "cephfs", "rbd", "glusterfs", "iscsi", "iscsidirect", "zfs", "drbd"}
+var sharedTypes = []string{"nfs", "cifs", "cephfs", "rbd", "glusterfs", "iscsi", "iscsidirect", "zfs", "drbd", "nvmeof"}
 
 // monitorStatus is what a VM's QEMU adds to its status. It needs only VM.Audit.
 type monitorStatus struct {
@@ -199,7 +199,7 @@ func (m *Manager) findAccess(setting string, storages []storage) (protocol platf
 		sharedPath = volume
 	case s.VolumeGroup != "":
 		sharedPath = filepath.Join("/dev", string(s.VolumeGroup), name)
-	case s.Type == "zfs": // ZFS over iSCSI
+	case s.Type == "zfs", s.Type == "nvmeof": // ZFS over iSCSI, and NVMe over TCP
 		return platform.ProtocolBlock, ""
 	default:
 		sharedPath = s.Path

@@ -103,3 +103,15 @@ func FuzzCounters(f *testing.F) {
 		}
 	})
 }
+
+func TestNVMeOverFabricsIsSharedBlockStorage(t *testing.T) {
+	const drive = "san:nvme-eui.0025388b,size=10G"
+
+	m := newNode(t, answers{})
+	storages := []storage{{Name: "san", Type: "nvmeof"}}
+
+	protocol, _ := m.findAccess(drive, storages)
+	if location := m.locateDrive(drive, storages); !location.IsShared || protocol != platform.ProtocolBlock {
+		t.Errorf("%+v, reached by %q", location, protocol)
+	}
+}

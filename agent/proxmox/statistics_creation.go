@@ -29,7 +29,7 @@ func (m *Manager) findCreation(ctx context.Context, g *guest, config map[string]
 		return getFromAPI[[]task](ctx, m, "/cluster/tasks")
 	})
 
-	seconds, _ := strconv.ParseFloat(findProperty(string(config["meta"]), "ctime"), 64) // a container has none
+	seconds, _ := strconv.ParseFloat(findProperty(string(config["meta"]), "ctime"), 64) // a container has it from 9.3
 	created := number(seconds)
 	for _, t := range slices.Concat(logged, recent) {
 		if t.VMID == g.VMID && slices.Contains(deletingTasks, t.Type) && !t.hasFailed() {

@@ -29,8 +29,9 @@ var serviceTasks = []string{"srvreload", "srvrestart", "srvstart", "srvstop"}
 // nodeServices are those that the API offers beside Ceph's.
 var nodeServices = []word{
 	"chrony", "corosync", "cron", "ksmtuned", "lxcfs", "networking", "postfix", "proxmox-firewall", "pve-cluster",
-	"pve-firewall", "pve-ha-crm", "pve-ha-lrm", "pve-lxc-syscalld", "pvedaemon", "pvefw-logger", "pveproxy", "pvescheduler",
-	"pvestatd", "qmeventd", "spiceproxy", "sshd", "syslog", "systemd-journald", "systemd-timesyncd",
+	"pve-firewall", "pve-ha-crm", "pve-ha-lrm", "pve-lxc-syscalld", "pve-notify-worker", "pvedaemon", "pvefw-logger",
+	"pveproxy", "pvescheduler", "pvestatd", "qmeventd", "spiceproxy", "sshd", "syslog", "systemd-journald",
+	"systemd-timesyncd",
 }
 
 var taskNames = map[string]string{
