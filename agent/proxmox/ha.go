@@ -28,6 +28,8 @@ type highAvailability struct {
 	quorate *strictNumber
 	// closed has the nodes to which HA sends nothing, with their mode, such as "maintenance".
 	closed map[string]string
+	// closing has the nodes with a request about the maintenance mode, which may not be in force yet.
+	closing []string
 	// hasMaster says that a node takes up HA's requests. isDisarmed says that HA moves nothing for now.
 	hasMaster, isDisarmed bool
 	services              map[string]service // that HA acts on, by an ID such as "vm:100"
@@ -63,6 +65,10 @@ type service struct {
 	Quorate  *strictNumber `json:"quorate"`
 
 	AutoRebalance *number `json:"auto-rebalance"`
+
+	// These came with version 9.3. A queued request may also be one to disable the mode.
+	IsMaintenanceRequested number `json:"maintenance-requested"`
+	IsMaintenanceQueued    number `json:"maintenance-request-queued"`
 }
 
 func (s *service) isMoving() bool { return s.CRMState == "migrate" || s.CRMState == "relocate" }
@@ -214,7 +220,7 @@ func (ha *highAvailability) whyClosed(node string) string {
 	}
 }
 
-// maintenanceCommand switches HA's maintenance mode, for which the API has no call.
+// maintenanceCommand switches HA's maintenance mode. The API has a call for that only from version 9.3.
 const maintenanceCommand = "ha-manager crm-command node-maintenance"
 
 // adviseDrain warns that a drain does not keep HA from moving guests to a node.
@@ -249,6 +255,10 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 			if mode := closedMode.FindStringSubmatch(s.Status); mode != nil && mode[1] != disarmMode {
 				ha.closed[string(s.Node)] = mode[1]
 				m.closedAt.Store(string(s.Node), time.Now())
+			}
+
+			if s.IsMaintenanceRequested != 0 || s.IsMaintenanceQueued != 0 {
+				ha.closing = append(ha.closing, string(s.Node))
 			}
 		case s.Type == "quorum":
 			ha.quorate = s.Quorate

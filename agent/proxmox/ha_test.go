@@ -122,3 +122,26 @@ func TestRuleOfHAHidesNoLiveBlocker(t *testing.T) {
 		}
 	}
 }
+
+// The status text shows the mode only after HA's master and then the node have taken up the request.
+func TestNoMigrationToANodeThatEntersMaintenanceMode(t *testing.T) {
+	const status = `[{"type":"lrm","node":"b","status":"b (active, watchdog active)",
+		"maintenance-requested":%d,"maintenance-request-queued":%d}]`
+
+	for _, c := range []struct {
+		requested, queued int
+		isRefused         bool
+	}{{0, 0, false}, {0, 1, true}, {1, 0, true}} {
+		m := newNode(t, answers{"ha": fmt.Sprintf(status, c.requested, c.queued)})
+		readFirst(t, m)
+
+		err := m.CheckMigration(t.Context(), "100", "b")
+		if (err != nil) != c.isRefused || err != nil && !strings.Contains(err.Error(), "maintenance mode") {
+			t.Errorf("%+v: %v", c, err)
+		}
+
+		if err := m.CheckMigration(t.Context(), "100", "c"); err != nil {
+			t.Errorf("%+v, to another node: %v", c, err)
+		}
+	}
+}

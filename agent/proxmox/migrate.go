@@ -67,6 +67,8 @@ func (m *Manager) checkNodeAndHA(ctx context.Context, reference, node, haState s
 		return c, fmt.Errorf("%.80s is no node of this cluster that is online", node)
 	case c.ha.whyClosed(node) != "":
 		return c, errors.New(c.ha.whyClosed(node))
+	case slices.Contains(c.ha.closing, node):
+		return c, fmt.Errorf("HA's maintenance mode is requested for %s: see `ha-manager status`", node)
 	case isUnderHA && c.ha.unknownState != "":
 		return c, errors.New("the guest waits because of " + c.ha.unknownState)
 	case isUnderHA && !c.ha.hasMaster:
