@@ -91,8 +91,9 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 			domains, _ := a.state.ListRunningDomains() // those that are missing count as not seen
 			return domains
 		},
-		HostInfo: a.state.Info,
-		BootID:   a.opts.readBootID(),
+		HostInfo:         a.state.Info,
+		RefreshInventory: func() { a.source.RefreshInventory() },
+		BootID:           a.opts.readBootID(),
 	})
 	if err != nil {
 		return err

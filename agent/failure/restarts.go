@@ -38,6 +38,7 @@ func (w *Watcher) StatePoweredOff(ctx context.Context, s api.PowerOffStatement) 
 
 	w.opts.Driver.ForgetDomains()
 	_, _ = w.opts.Driver.HostInfo(ctx) // after an error, the platform's word is missing, and no command is printed
+	w.opts.RefreshInventory()          // the operator may just have restored the quorum, without which this host has no capacity
 	w.testimony = testimony{}
 	w.checkHosts(ctx)
 
@@ -60,7 +61,9 @@ func (w *Watcher) StatePoweredOff(ctx context.Context, s api.PowerOffStatement) 
 	plan := api.RestartPlan{Failure: w.addFates(c, fates), Commands: []string{}}
 
 	isDown := func(g api.GuestFate) bool { return g.State == api.GuestDown }
-	if w.opts.Driver.Features().Restarts == nil || !slices.ContainsFunc(plan.Failure.Guests, isDown) {
+	// Without a quorum there is only the roster, which lacks a guest that has just started.
+	mayHaveGuestsDown := slices.ContainsFunc(plan.Failure.Guests, isDown) || c.withoutQuorum != nil
+	if w.opts.Driver.Features().Restarts == nil || !mayHaveGuestsDown {
 		return plan, nil
 	}
 

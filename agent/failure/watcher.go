@@ -34,6 +34,8 @@ type Options struct {
 	Own         capacity.Reporter
 	ListRunning func() []platform.Domain
 	HostInfo    func() *platform.HostInfo
+	// RefreshInventory waits a few seconds for a new inventory.
+	RefreshInventory func()
 	// BootID is that of this host; empty: not known.
 	BootID string
 }

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,25 +84,30 @@ func TestTemplateOfAFailedNodeIsNotDown(t *testing.T) {
 
 // After `pvecm expected`, pvedaemon keeps "quorate": 0 in the cluster's status.
 func TestRestartCommandsFollowTheReturnOfTheQuorum(t *testing.T) {
-	var isStale atomic.Bool
-
-	keepOldStatus := func(s *simulation) {
-		s.editReplies(func(path string, body []byte) []byte {
-			if isStale.Load() && strings.HasSuffix(path, "/cluster/status") {
-				return bytes.ReplaceAll(body, []byte(`"quorate":1`), []byte(`"quorate":0`))
-			}
-
-			return body
-		})
-	}
-
-	playSmallSite(t, judge.Ceph, keepOldStatus, func(s *simulation) {
+	playEqualNodes(t, 3, []*judge.Guest{newSizedGuest(100, "web", "h0", 2)}, nil, func(s *simulation) {
 		s.cutPower("h0")
-		isStale.Store(true)
+		s.cutPower("h1")
+		time.Sleep(4 * time.Minute)
+		s.change(func() { s.expectedVotes = 1 })
+
+		plan, err := s.clientOf("h2").StatePoweredOff(s.ctx, api.PowerOffStatement{Host: "h0"})
+		if err != nil || len(plan.Commands) == 0 {
+			t.Errorf("the cluster has its quorum, but: %+v, %v", plan, err)
+		}
+	})
+}
+
+// The others have not heard of the only guest of h0.
+func TestLostQuorumIsExplainedWithoutAKnownGuest(t *testing.T) {
+	playEqualNodes(t, 3, nil, nil, func(s *simulation) {
+		s.failOn(s.addGuest(100, "web", nil))
+		s.cutPower("h0")
+		s.cutPower("h1")
 		time.Sleep(4 * time.Minute)
 
-		if plan := s.statePoweredOff(api.PowerOffStatement{}); len(plan.Commands) == 0 {
-			t.Errorf("the cluster has its quorum, but: %q", plan.Notes)
+		plan, err := s.clientOf("h2").StatePoweredOff(s.ctx, api.PowerOffStatement{Host: "h0"})
+		if err != nil || !strings.Contains(strings.Join(plan.Notes, " "), "pvecm expected") {
+			t.Errorf("the notes are %q, %v", plan.Notes, err)
 		}
 	})
 }
