@@ -44,13 +44,32 @@ func (c *Cluster) getHAStatus(r *request) (any, error) {
 			mode, written = "old timestamp - dead?", since.Format(time.ANSIC)
 			watchdog = strings.Replace(watchdog, "active", "standby", 1)
 		}
-		out = append(out, object{"id": "lrm:" + node, "type": "lrm", "node": node,
-			"status": fmt.Sprintf("%s (%s, %s%s)", node, mode, watchdog, written)})
+		manager := object{"id": "lrm:" + node, "type": "lrm", "node": node,
+			"status": fmt.Sprintf("%s (%s, %s%s)", node, mode, watchdog, written)}
+		c.addMaintenanceRequest(manager, node)
+		out = append(out, manager)
 	}
 	for _, g := range services {
 		out = append(out, c.describeService(g))
 	}
 	return out, nil
+}
+
+// addMaintenanceRequest follows version 9.3, which shows a request before the node's mode changes.
+func (c *Cluster) addMaintenanceRequest(manager object, node string) {
+	if c.version < 9 {
+		return
+	}
+
+	_, isQueued := c.ha.requests[node]
+
+	isRequested, isAccepted := c.ha.accepted[node]
+	if !isAccepted {
+		isRequested = c.modes[node] == maintenanceMode
+	}
+
+	manager["maintenance-request-queued"] = toNumber(isQueued)
+	manager["maintenance-requested"] = toNumber(isRequested)
 }
 
 func (c *Cluster) describeService(g *guest) object {

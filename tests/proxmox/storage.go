@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -70,6 +71,9 @@ func (c *Cluster) describeStorages(node string) []object {
 
 func (c *Cluster) listStorages(r *request) (any, error) {
 	wanted := strings.Split(r.FormValue("content"), ",")
+	if c.version < 9 && (slices.Contains(wanted, "vm-vol") || slices.Contains(wanted, "ct-vol")) { // they came with 9.3
+		return nil, &refusal{http.StatusBadRequest, "Parameter verification failed."}
+	}
 	return slices.DeleteFunc(c.describeStorages(r.PathValue("node")), func(s object) bool {
 		hasContent := slices.ContainsFunc(wanted, func(kind string) bool { return strings.Contains(fmt.Sprint(s["content"]), kind) })
 		return r.Form.Has("storage") && s["storage"] != r.FormValue("storage") || !hasContent

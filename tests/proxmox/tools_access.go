@@ -212,7 +212,9 @@ func (a *access) removeToken(call toolCall) (string, error) {
 	return "", nil
 }
 
-func (a *access) listGrants(toolCall) (string, error) { return formatJSON(append([]grant{}, a.grants...)) }
+func (a *access) listGrants(toolCall) (string, error) {
+	return formatJSON(append([]grant{}, a.grants...))
+}
 
 func (a *access) addGrant(call toolCall) (string, error) {
 	added := grant{

@@ -89,7 +89,9 @@ func (g *guest) allocate(key string) {
 	g.config[key] = fmt.Sprintf("%s:%d/vm-%[2]d-disk-0.raw,size=%sG", storage, g.vmid, size)
 }
 
-func (g *guest) makeMAC() string { return fmt.Sprintf("BC:24:11:00:%02X:%02X", g.vmid>>8&0xff, g.vmid&0xff) }
+func (g *guest) makeMAC() string {
+	return fmt.Sprintf("BC:24:11:00:%02X:%02X", g.vmid>>8&0xff, g.vmid&0xff)
+}
 
 func (c *Cluster) createVM(call toolCall) (string, error) {
 	g, err := c.newCreatedGuest(call)

@@ -50,6 +50,10 @@ func (c *Cluster) queueMaintenance(call toolCall) (string, error) {
 		return "", fmt.Errorf("no such cluster node '%s'", node)
 	}
 
+	if verb == "enable" && (c.offline[node] || c.ha.isDisarmed) {
+		return "", fmt.Errorf("node '%s' is offline, or HA is disarmed", node)
+	}
+
 	c.ha.requests[node] = verb == "enable"
 
 	return "", nil

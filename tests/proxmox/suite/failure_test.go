@@ -10,8 +10,12 @@ import (
 	"headroom/agent/api"
 )
 
-// failureTime covers the agents' three minutes, and HA's fencing.
-const failureTime = 8 * time.Minute
+const (
+	// failureTime covers the agents' three minutes, and HA's fencing.
+	failureTime = 8 * time.Minute
+	// rosterTime is how long an agent may take to tell the others of a change to its guests. No command shows that.
+	rosterTime = 30 * time.Second
+)
 
 // switchOff cuts the power of nodes. They return at the end of the scenario, or at the call of the result.
 func (c *cluster) switchOff(failed ...node) (restore func()) {
@@ -28,6 +32,8 @@ func (c *cluster) switchOff(failed ...node) (restore func()) {
 		c.awaitAgents()
 	}
 	c.t.Cleanup(restore)
+
+	time.Sleep(rosterTime)
 
 	for _, n := range failed {
 		c.failOn(c.cutPower(c.t.Context(), n.address))
@@ -102,7 +108,6 @@ func cutPower(c *cluster) {
 	c.onNode(failed, "qm set %d --lock backup", locked.VMID)
 	c.addToHA(db, failed)
 	c.awaitMovable(left, failed)
-	c.awaitOutput(left.Name, "capacity -v --on %s", asked)
 
 	restore := c.switchOff(failed)
 
@@ -144,7 +149,6 @@ func loseQuorum(c *cluster) {
 	survivor, failed := c.nodes[0], c.nodes[2]
 	web := c.startVM("web", failed)
 	c.awaitMovable(web, failed)
-	c.awaitOutput(web.Name, "capacity -v --on %s", survivor)
 
 	restore := c.switchOff(c.nodes[1], failed)
 

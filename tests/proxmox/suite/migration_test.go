@@ -37,10 +37,11 @@ func unlockVM(c *cluster) {
 	web := c.startVM("web", from)
 	c.onNode(from, "qm set %d --lock migrate", web.VMID)
 
-	diagnosis := c.awaitOutput("qm unlock", "doctor %s --on %s", web, from)
+	alarm := c.awaitOutput("qm unlock", "health --on %s", from)
 	c.expectRefusal(c.migrate(web, from, to), "lock")
 
-	c.onNode(from, "%s", c.findAdvice(diagnosis, `(qm unlock \d+)`))
+	c.onNode(from, "%s", c.findAdvice(alarm, `(qm unlock \d+)`))
+	c.onNode(from, "%s", c.findAdvice(alarm, "`(headroom health --acknowledge [^`]+)`"))
 
 	c.awaitMovable(web, from)
 	c.expectSuccess(c.migrate(web, from, to))

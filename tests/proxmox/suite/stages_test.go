@@ -63,7 +63,10 @@ func (c *cluster) checkSpare() error {
 
 	for _, g := range c.listGuests(c.nodes[0]) {
 		if !g.isOwn() {
-			return fmt.Errorf("the suite has not made the guest %d, and would cut its power: use a spare cluster", g.VMID)
+			return fmt.Errorf(
+				"the suite has not made the guest %d, and would cut its power: use a spare cluster",
+				g.VMID,
+			)
 		}
 	}
 

@@ -61,7 +61,13 @@ func updateAndReboot(c *cluster) {
 	c.expectRunsOn(db, updated)
 	c.expectRunsOn(web, updated)
 
-	if status := c.getFromAPI(updated, "/cluster/ha/status/current"); strings.Contains(status.stdout, "maintenance mode") {
+	if status := c.getFromAPI(
+		updated,
+		"/cluster/ha/status/current",
+	); strings.Contains(
+		status.stdout,
+		"maintenance mode",
+	) {
 		c.t.Errorf("HA's maintenance mode is still set: %v", status)
 	}
 }

@@ -102,7 +102,9 @@ func TestMajorUpgradesAreRefused(t *testing.T) {
 		"Remv proxmox-ve [8.4.0]": true,
 		"Remv libold1 [1.0]":      false,
 	} {
-		simulation, err := readSimulation("1 upgraded, 0 newly installed, 0 to remove and 0 not upgraded.\n" + line + "\n")
+		simulation, err := readSimulation(
+			"1 upgraded, 0 newly installed, 0 to remove and 0 not upgraded.\n" + line + "\n",
+		)
 		if (err != nil) != isRefused || err == nil && simulation.Upgrades != 1 {
 			t.Errorf("%s: %+v, %v", line, simulation, err)
 		}

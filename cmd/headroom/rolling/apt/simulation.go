@@ -54,7 +54,13 @@ func readSimulation(out string) (Simulation, error) {
 		case (action == "Remv" || action == "Purg") && essentialPackage.MatchString(name):
 			return Simulation{}, fmt.Errorf("dist-upgrade would remove %s: %w", name, ErrRefused)
 		case action == "Inst" && changesRelease(name, from, to):
-			return Simulation{}, fmt.Errorf("%s would go from %.40q to %.40q, a major upgrade: %w", name, from, to, ErrRefused)
+			return Simulation{}, fmt.Errorf(
+				"%s would go from %.40q to %.40q, a major upgrade: %w",
+				name,
+				from,
+				to,
+				ErrRefused,
+			)
 		case !strings.HasPrefix(name, heldPrefix):
 			changed[name] = true
 		}
