@@ -145,4 +145,13 @@ func (m *Mesh) countChangedMembers(now time.Time, window time.Duration) int {
 
 // HealthScore returns memberlist's estimate of how slowly this host responds, from 0
 // (normal) to 7.
-func (m *Mesh) HealthScore() int { return m.serf.Memberlist().GetHealthScore() }
+func (m *Mesh) HealthScore() int {
+	members := m.serf.Memberlist()
+
+	// Failed probes raise the score, and only successful ones lower it. The last host has nobody to probe.
+	if members.NumMembers() <= 1 {
+		return 0
+	}
+
+	return members.GetHealthScore()
+}
