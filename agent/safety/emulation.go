@@ -35,6 +35,11 @@ func CheckEmulation(dom *platform.Domain, e Emulation) {
 		return
 	}
 
-	corruption := blocker.Newf(blocker.CannotMigrate, "it runs without KVM, and QEMU before %s would corrupt its memory in a live migration", firstSafeEmulator)
+	text := "it runs without KVM, and QEMU before %s would corrupt its memory in a live migration"
+	if e.QEMU == (Version{}) {
+		text += "; the version of its QEMU is not known"
+	}
+
+	corruption := blocker.Newf(blocker.CannotMigrate, text, firstSafeEmulator)
 	dom.AddBlocker(corruption.WithRemedy("shut it down and use --offline, or restart it with KVM or a newer QEMU"))
 }
