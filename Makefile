@@ -76,7 +76,7 @@ check: ## check the changed packages and all hygiene rules (BASE=COMMIT)
 quick: ## run the short tests of the planner, the forecasts, the mesh and other packages that build quickly
 	@.ci/test quick
 
-test: deps build ## run all tests but those on whole machines; needs root
+test: deps build deb ## run all tests but those on whole machines; needs root
 	@.ci/test all
 
 test-machines: deps deb machine-images ## test the package on whole Debian machines with KVM; needs root

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headroom/tests/lab"
+	"headroom/tests/lab/labtest"
 	"headroom/tests/proxmox"
 	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
@@ -62,6 +63,8 @@ var scenarios = []scenario{
 	{"InstallationUnderTokenPolicy", bare, installUnderPolicy},
 }
 
+func TestMain(m *testing.M) { labtest.Main(m) }
+
 func TestMock(t *testing.T) {
 	require.Asked(t, require.Package)
 	require.Available(t, require.Lab, lab.Available())
@@ -71,11 +74,7 @@ func TestMock(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	t.Cleanup(func() {
-		if err := nodes.Down(); err != nil {
-			t.Error(err)
-		}
-	})
+	labtest.Cleanup(t, nodes.Down)
 
 	playScenarios(t, target{
 		addresses:    nodes.Names(),
