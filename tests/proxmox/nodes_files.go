@@ -10,7 +10,7 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// clusterFiles is /etc/pve of all nodes. It is written before each login and after each tool.
+// clusterFiles is /etc/pve of all nodes. It is synchronised before and after each command.
 type clusterFiles struct {
 	root string
 	// written has the guests as they were written last, by vmid.

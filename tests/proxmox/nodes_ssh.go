@@ -162,12 +162,15 @@ func (s *sshServer) runCommand(ctx context.Context, channel ssh.Channel, command
 		err = cmd.Start()
 	}
 
+	if err == nil {
+		_ = cmd.Wait() // the status says how it has ended
+		err = s.nodes.syncFiles()
+	}
+
 	if err != nil {
 		fmt.Fprintln(channel.Stderr(), "the mock has failed:", err)
 		return exitStatus{1}
 	}
-
-	_ = cmd.Wait() // the status says how it has ended
 
 	return exitStatus{uint32(uint8(cmd.ProcessState.ExitCode()))}
 }
