@@ -14,8 +14,8 @@ func TestMemoryIsCompressedInTheFirstPass(t *testing.T) {
 		// The VM has no operating system, so the test writes to QEMU's mapping of its RAM.
 		startVM = `image app.qcow2 1; define app; virsh -q 'setmaxmem app 80M --config; setmem app 80M --config'; start app
 			qemu=$(cat /run/libvirt/qemu/app.pid)
-			while IFS='- ' read -r from to _; do
-				if ((0x$to - 0x$from == 80 << 20)); then ram=$((0x$from)); fi
+			while IFS='- ' read -r from to rights; do
+				if [[ $rights = rw* && $rights != rwx* ]] && ((0x$to - 0x$from >= 80 << 20)); then ram=$((0x$from)); fi
 			done </proc/$qemu/maps
 			seq -f 'line %g of the memory' 9000000 | head -c 48M |
 				dd of=/proc/$qemu/mem bs=1M seek=$((${ram:?} + (16 << 20))) oflag=seek_bytes conv=notrunc status=none`

@@ -80,12 +80,15 @@ func (c *cluster) awaitFates(asked, failed node, wanted map[guest]api.GuestState
 	})
 }
 
-// awaitScript returns the restart script, as an operator would copy it.
-func (c *cluster) awaitScript(asked, failed node, g guest) string {
+// awaitScript returns the restart script for guests, as an operator would copy it.
+func (c *cluster) awaitScript(asked, failed node, guests ...guest) string {
 	c.t.Helper()
 
-	lastLine := fmt.Sprintf(`restart_guest qemu %d [^\n]*`, g.VMID)
-	r := c.awaitOutput(lastLine, "health --powered-off %s --on %s", failed, asked)
+	var r result
+	for _, g := range guests {
+		call := fmt.Sprintf("restart_guest qemu %d ", g.VMID)
+		r = c.awaitOutput(call, "health --powered-off %s --on %s", failed, asked)
+	}
 
 	return c.findAdvice(r, `(?s)(restart_guest\(\).*restart_guest qemu [^\n]*)`)
 }
@@ -94,12 +97,12 @@ func refuseWrongStatement(c *cluster) {
 	c.expectRefusal(c.headroom("health --powered-off %s --on %s", c.nodes[2], c.nodes[0]), c.nodes[2].name)
 }
 
+// A new VM counts with its whole vCPU, so the small nodes of a test take only one each.
 func cutPower(c *cluster) {
 	asked, failed := c.nodes[0], c.nodes[2]
 	survivors := c.nodes[:2]
 
 	db := c.startVM("db", failed)
-	web := c.startVM("web", failed)
 	locked := c.startVM("locked", failed)
 	left := c.startVM("left", failed)
 	template := c.createVM("template", failed)
@@ -112,22 +115,19 @@ func cutPower(c *cluster) {
 	restore := c.switchOff(failed)
 
 	c.t.Log("HA recovers its guest, and headroom names the others")
-	c.awaitFates(asked, failed, map[guest]api.GuestState{db: "recovered", web: "down", locked: "down", left: "down"})
+	c.awaitFates(asked, failed, map[guest]api.GuestState{db: "recovered", locked: "down", left: "down"})
 	c.failOn(c.checkRunsOn(db, survivors, c.findOwner(db, asked)))
 
 	c.t.Log("the printed command unlocks a guest")
 	statement := c.headroom("health --powered-off %s --on %s", failed, asked)
 	c.onNode(asked, "%s", c.findAdvice(statement, "(sed -i [^`\n]+\\.conf)"))
 
-	c.t.Log("the printed script starts guests once")
-	script := c.awaitScript(asked, failed, locked)
+	c.t.Log("the printed script starts a guest once")
+	script := c.awaitScript(asked, failed, locked, left)
 	withoutLeft := strings.Replace(script, fmt.Sprintf("restart_guest qemu %d", left.VMID), "true", 1)
 	c.onNode(asked, "%s", withoutLeft)
 	c.failOn(c.ssh(survivors[1], withoutLeft).checkOutput("it is no longer on " + failed.name))
-
-	for _, g := range []guest{web, locked} {
-		c.failOn(c.checkRunsOn(g, survivors, c.findOwner(g, asked)))
-	}
+	c.failOn(c.checkRunsOn(locked, survivors, c.findOwner(locked, asked)))
 
 	restore()
 
@@ -140,7 +140,7 @@ func cutPower(c *cluster) {
 		c.t.Errorf("the template is named: %v", health)
 	}
 
-	for _, g := range []guest{db, web, locked} {
+	for _, g := range []guest{db, locked} {
 		c.expectElsewhere(g, failed)
 	}
 }
