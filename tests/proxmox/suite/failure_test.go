@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// failureTime covers the agents' three minutes, and HA's fencing.
+	// failureTime covers HA's fencing, and the five minutes for which a returned node may start its guests.
 	failureTime = 8 * time.Minute
 	// rosterTime is how long an agent may take to tell the others of a change to its guests. No command shows that.
 	rosterTime = 30 * time.Second
@@ -93,6 +93,21 @@ func (c *cluster) awaitScript(asked, failed node, guests ...guest) string {
 	return c.findAdvice(r, `(?s)(restart_guest\(\).*restart_guest qemu [^\n]*)`)
 }
 
+// runRestartScript follows the script's advice if it refuses a guest's volume. Proxmox VE checks no locked guest, so
+// that depends on whether the agent has asked since the lock was set.
+func (c *cluster) runRestartScript(n node, script string, g guest) {
+	c.t.Helper()
+
+	first := c.ssh(n, script)
+	if !strings.Contains(first.stderr, "was not started") {
+		c.expectSuccess(first)
+		return
+	}
+
+	volume := c.findAdvice(first, `its volume (\S+) was not checked; if \S+ has it, add it to this guest's command`)
+	c.onNode(n, "%s", strings.Replace(script, " # "+g.Name, " "+volume+" # "+g.Name, 1))
+}
+
 func refuseWrongStatement(c *cluster) {
 	c.expectRefusal(c.headroom("health --powered-off %s --on %s", c.nodes[2], c.nodes[0]), c.nodes[2].name)
 }
@@ -125,7 +140,7 @@ func cutPower(c *cluster) {
 	c.t.Log("the printed script starts a guest once")
 	script := c.awaitScript(asked, failed, locked, left)
 	withoutLeft := strings.Replace(script, fmt.Sprintf("restart_guest qemu %d", left.VMID), "true", 1)
-	c.onNode(asked, "%s", withoutLeft)
+	c.runRestartScript(asked, withoutLeft, locked)
 	c.failOn(c.ssh(survivors[1], withoutLeft).checkOutput("it is no longer on " + failed.name))
 	c.failOn(c.checkRunsOn(locked, survivors, c.findOwner(locked, asked)))
 
@@ -135,7 +150,13 @@ func cutPower(c *cluster) {
 	c.failOn(c.ssh(asked, script).checkOutput(fmt.Sprintf("%d was not started", left.VMID)))
 	c.expectRunsOn(left)
 
-	health := c.awaitOutput("guests_left_off.*"+left.Name, "health --on %s", asked)
+	var health result
+
+	c.await(failureTime, func() error {
+		health = c.headroom("health --on %s", asked)
+		return health.checkOutput(`guests_left_off.*\n.*` + left.Name)
+	})
+
 	if strings.Contains(health.stdout, template.Name) {
 		c.t.Errorf("the template is named: %v", health)
 	}
