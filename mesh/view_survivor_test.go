@@ -12,7 +12,11 @@ func TestLastSurvivorIsNotSlow(t *testing.T) {
 
 		network.hosts[ipOf(2)].disconnect()
 		network.hosts[ipOf(3)].disconnect()
-		network.waitFor(5*time.Minute, "both have failed", func() bool { return countMembers(all[0], StatusFailed) == 2 })
+		network.waitFor(
+			5*time.Minute,
+			"both have failed",
+			func() bool { return countMembers(all[0], StatusFailed) == 2 },
+		)
 
 		if score := all[0].HealthScore(); score != 0 {
 			t.Errorf("the score is %d", score)
