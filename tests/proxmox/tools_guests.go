@@ -52,7 +52,7 @@ func (c *Cluster) findOwnGuest(call toolCall) (*guest, error) {
 
 	const format = "Configuration file 'nodes/%s/qemu-server/%s.conf' does not exist"
 
-	return nil, fmt.Errorf(format, call.node, call.arguments[0])
+	return nil, newServerError(format, call.node, call.arguments[0])
 }
 
 // newCreatedGuest has the identity that version 9.3 gives each guest.
