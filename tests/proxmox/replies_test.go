@@ -34,7 +34,7 @@ func TestAssessmentOfRealReplies(t *testing.T) {
 	for want, changes := range map[string]map[string]string{
 		"5 VMs, 1 containers": nil,
 		"localuefi":           nil,
-		"has no quorum":       {"/cluster/status": "-3/cluster-status-two-nodes-one-rebooting"},
+		"has no quorum":       {"/cluster/status": "-3/cluster-status-two-nodes-one-rebooting", "/cluster/ha/status/current": "-3/ha-status-no-quorum"},
 		"takes no VMs":        {"/cluster/ha/status/current": "-2/ha-maintenance"},
 		"4 VMs, 1 containers": {"/nodes/pve1/qemu": "-2/vms-with-backup-lock", "/cluster/resources": "-2/resources-with-containers"},
 		"1 VMs, 1 containers": {"/nodes/pve1/qemu": "/qemu-list-with-paused", "/cluster/resources": "/resources-with-paused"},

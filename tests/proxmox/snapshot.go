@@ -79,6 +79,8 @@ func (s Snapshot) findReply(path string, query url.Values) recordedReply {
 	switch {
 	case isRecorded:
 		return reply
+	case path == "/pools":
+		return s.inferPools()
 	case strings.HasSuffix(path, "/rrddata"):
 		return recordedReply{Status: http.StatusInternalServerError}
 	case !strings.HasSuffix(path, "/tasks") || query.Get("source") != "all":
@@ -91,5 +93,27 @@ func (s Snapshot) findReply(path string, query url.Values) recordedReply {
 		return path != fmt.Sprint("/nodes/", task["node"], "/tasks") || task["type"] != query.Get("typefilter")
 	})
 	body, _ := json.Marshal(object{"data": tasks}) // it was JSON
+	return recordedReply{Status: http.StatusOK, Body: body}
+}
+
+// inferPools lists those of the recorded guests, without comments. Older recordings lack that reply.
+func (s Snapshot) inferPools() recordedReply {
+	var resources struct{ Data []struct{ Pool string } }
+
+	_ = json.Unmarshal(s.Replies["/cluster/resources?type=vm"].Body, &resources) // otherwise there are none
+
+	pools := []object{}
+	isListed := map[string]bool{"": true}
+
+	for _, r := range resources.Data {
+		if !isListed[r.Pool] {
+			pools = append(pools, object{"poolid": r.Pool})
+		}
+
+		isListed[r.Pool] = true
+	}
+
+	body, _ := json.Marshal(object{"data": pools}) // it has only texts
+
 	return recordedReply{Status: http.StatusOK, Body: body}
 }
