@@ -154,12 +154,12 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 	_, _ = w.Write(body) // the agent may be gone
 }
 
-// authenticate sets the user of a request, and c.rights if they differ between users.
-func (c *Cluster) authenticate(r *request) bool {
+// authenticateRequest sets the user of a request, and c.rights if they differ between users.
+func (c *Cluster) authenticateRequest(r *request) bool {
 	header := r.Header.Get("Authorization")
 
 	if c.access != nil {
-		r.user, c.rights = c.access.authenticate(header)
+		r.user, c.rights = c.access.identifyCaller(header)
 	} else if header == "PVEAPIToken="+token {
 		r.user = tokenUser
 	}
@@ -168,7 +168,7 @@ func (c *Cluster) authenticate(r *request) bool {
 }
 
 func (c *Cluster) answer(r *request, m method) (any, error) {
-	if !c.authenticate(r) {
+	if !c.authenticateRequest(r) {
 		return nil, &refusal{http.StatusUnauthorized, "invalid token value!"}
 	}
 	if r.Method == http.MethodPost {

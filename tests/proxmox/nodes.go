@@ -62,7 +62,7 @@ func UpNodes(ctx context.Context) (*Nodes, error) {
 		files:       clusterFiles{root: filepath.Join(c.dir, "pve")},
 	}
 
-	if err := n.build(ctx); err != nil {
+	if err := n.buildNodes(ctx); err != nil {
 		return nil, errors.Join(err, n.Down())
 	}
 
@@ -71,7 +71,7 @@ func UpNodes(ctx context.Context) (*Nodes, error) {
 	return n, nil
 }
 
-func (n *Nodes) build(ctx context.Context) error {
+func (n *Nodes) buildNodes(ctx context.Context) error {
 	c := n.cluster
 	c.access = newAccess()
 	c.isTidy = true
@@ -116,7 +116,7 @@ func (n *Nodes) addNode(ctx context.Context, node string) error {
 
 	n.logins[node] = login
 
-	return errors.Join(c.serveAPI(host), n.serveTools(host), n.boot(ctx, node))
+	return errors.Join(c.serveAPI(host), n.serveTools(host), n.bootNode(ctx, node))
 }
 
 // Down removes the lab, with all that runs in it.
@@ -136,7 +136,7 @@ func (n *Nodes) Down() error {
 	err := c.lab.Down(context.Background())
 
 	for _, login := range n.logins {
-		login.stop()
+		login.stopServing()
 	}
 
 	return err
@@ -152,24 +152,24 @@ func (n *Nodes) Command(ctx context.Context, args ...string) *exec.Cmd {
 
 // CutPower ends all that runs on a node, without a last word.
 func (n *Nodes) CutPower(ctx context.Context, node string) error {
-	err := n.halt(ctx, node)
+	err := n.haltNode(ctx, node)
 	n.cluster.change(func() { n.cluster.failNode(node) })
 
 	return err
 }
 
 // RestorePower boots a node.
-func (n *Nodes) RestorePower(ctx context.Context, node string) error { return n.boot(ctx, node) }
+func (n *Nodes) RestorePower(ctx context.Context, node string) error { return n.bootNode(ctx, node) }
 
-func (n *Nodes) halt(ctx context.Context, node string) error {
+func (n *Nodes) haltNode(ctx context.Context, node string) error {
 	host := n.cluster.hostOf(node)
 	err := errors.Join(n.cluster.lab.CutLink(host), host.KillPrograms(ctx))
-	n.logins[node].disconnect()
+	n.logins[node].closeConnections()
 
 	return err
 }
 
-func (n *Nodes) boot(ctx context.Context, node string) error {
+func (n *Nodes) bootNode(ctx context.Context, node string) error {
 	c := n.cluster
 	host := c.hostOf(node)
 
@@ -183,12 +183,12 @@ func (n *Nodes) boot(ctx context.Context, node string) error {
 	return errors.Join(err, c.lab.HealLink(host))
 }
 
-// reboot follows `systemctl reboot`, which has stopped the agent.
-func (n *Nodes) reboot(call toolCall) (string, error) {
+// rebootNode follows `systemctl reboot`, which has stopped the agent.
+func (n *Nodes) rebootNode(call toolCall) (string, error) {
 	c := n.cluster
 
 	n.rebooting.Go(func() {
-		err := n.halt(c.ctx, call.node)
+		err := n.haltNode(c.ctx, call.node)
 
 		c.change(func() {
 			c.offline[call.node] = true
@@ -202,7 +202,7 @@ func (n *Nodes) reboot(call toolCall) (string, error) {
 		case <-time.After(rebootTime):
 		}
 
-		if err := errors.Join(err, n.boot(c.ctx, call.node)); err != nil {
+		if err := errors.Join(err, n.bootNode(c.ctx, call.node)); err != nil {
 			fmt.Fprintf(os.Stderr, "the mock's node %s has not rebooted: %v\n", call.node, err)
 		}
 	})

@@ -35,7 +35,7 @@ func (n *Nodes) syncFiles() error {
 		n.files.adoptChanges(g)
 	}
 
-	err := n.files.write(c)
+	err := n.files.writeState(c)
 
 	for _, node := range c.nodes {
 		path := c.hostOf(node).OutsidePath(membersFile)
@@ -65,8 +65,8 @@ func (f *clusterFiles) adoptChanges(g *guest) {
 	}
 }
 
-// write needs c.mu.
-func (f *clusterFiles) write(c *Cluster) error {
+// writeState needs c.mu.
+func (f *clusterFiles) writeState(c *Cluster) error {
 	f.written = map[int]writtenGuest{}
 	for _, g := range c.listAll() {
 		f.written[g.vmid] = writtenGuest{node: g.node, isLocked: g.config["lock"] != nil}

@@ -50,7 +50,7 @@ func (n *Nodes) startSSH(host *lab.Host) (*sshServer, error) {
 	}
 
 	s := &sshServer{nodes: n, host: host, key: key, listener: listener}
-	s.serving.Go(s.accept)
+	s.serving.Go(s.acceptConnections)
 
 	return s, nil
 }
@@ -72,19 +72,19 @@ func (n *Nodes) writeSSHConfig() error {
 	return writeFile(n.SSHConfig(), "UserKnownHostsFile "+knownHosts+"\n")
 }
 
-func (s *sshServer) disconnect() {
+func (s *sshServer) closeConnections() {
 	for conn := range s.connections.Range {
 		_ = conn.(net.Conn).Close() // the client may have been first
 	}
 }
 
-func (s *sshServer) stop() {
-	_ = s.listener.Close() // that only ends accept
-	s.disconnect()
+func (s *sshServer) stopServing() {
+	_ = s.listener.Close() // that only ends acceptConnections
+	s.closeConnections()
 	s.serving.Wait()
 }
 
-func (s *sshServer) accept() {
+func (s *sshServer) acceptConnections() {
 	for {
 		conn, err := s.listener.Accept()
 		if err != nil {

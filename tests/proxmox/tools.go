@@ -30,8 +30,8 @@ type tool struct {
 	run       func(*Nodes, toolCall) (string, error)
 }
 
-// locked makes a tool of a change to the cluster.
-func locked(change func(*Cluster, toolCall) (string, error)) func(*Nodes, toolCall) (string, error) {
+// newLockedTool makes a tool of a change to the cluster.
+func newLockedTool(change func(*Cluster, toolCall) (string, error)) func(*Nodes, toolCall) (string, error) {
 	return func(n *Nodes, call toolCall) (string, error) {
 		n.cluster.mu.Lock()
 		defer n.cluster.mu.Unlock()
@@ -42,10 +42,10 @@ func locked(change func(*Cluster, toolCall) (string, error)) func(*Nodes, toolCa
 
 func listTools() []tool {
 	own := []tool{
-		{"mock-reboot", 0, (*Nodes).reboot},
+		{"mock-reboot", 0, (*Nodes).rebootNode},
 		{"pvesh get", 1, (*Nodes).getPath},
-		{"pvecm status", 0, locked((*Cluster).showVotes)},
-		{"pvecm expected", 1, locked((*Cluster).expectVotes)},
+		{"pvecm status", 0, newLockedTool((*Cluster).showVotes)},
+		{"pvecm expected", 1, newLockedTool((*Cluster).expectVotes)},
 	}
 
 	return slices.Concat(own, guestTools, haTools, accessTools)

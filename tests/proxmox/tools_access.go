@@ -64,7 +64,7 @@ var accessTools = []tool{
 }
 
 func onAccess(change func(*access, toolCall) (string, error)) func(*Nodes, toolCall) (string, error) {
-	return locked(func(c *Cluster, call toolCall) (string, error) { return change(c.access, call) })
+	return newLockedTool(func(c *Cluster, call toolCall) (string, error) { return change(c.access, call) })
 }
 
 func formatJSON[T any](value T) (string, error) {
@@ -72,8 +72,8 @@ func formatJSON[T any](value T) (string, error) {
 	return string(text), err
 }
 
-// authenticate returns who has sent a header, with their privileges. These are nil for an unknown token.
-func (a *access) authenticate(header string) (user string, rights []string) {
+// identifyCaller returns who has sent a header, with their privileges. These are nil for an unknown token.
+func (a *access) identifyCaller(header string) (user string, rights []string) {
 	if header == rootTicket {
 		return rootUser, append(slices.Clone(auditorRights), "VM.Migrate")
 	}

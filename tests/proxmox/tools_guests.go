@@ -14,7 +14,7 @@ import (
 
 // guestTools are qm and pct.
 var guestTools = []tool{
-	{"qm create", 1, locked((*Cluster).createVM)},
+	{"qm create", 1, newLockedTool((*Cluster).createVM)},
 	{"qm start", 1, (*Nodes).startGuest},
 	{"qm stop", 1, onGuest(stopGuest)},
 	{"qm destroy", 1, onGuest(destroyGuest)},
@@ -24,7 +24,7 @@ var guestTools = []tool{
 	{"qm suspend", 1, onGuest(pauseVM)},
 	{"qm resume", 1, onGuest(resumeVM)},
 	{"qm migrate", 2, (*Nodes).migrateByHand},
-	{"pct create", 2, locked((*Cluster).createContainer)},
+	{"pct create", 2, newLockedTool((*Cluster).createContainer)},
 	{"pct set", 1, onGuest(setOptions)},
 	{"pct destroy", 1, onGuest(destroyGuest)},
 	{"pvesh create", 1, (*Nodes).startByPath},
@@ -32,7 +32,7 @@ var guestTools = []tool{
 
 // onGuest makes a tool of a change to the guest that the first argument names.
 func onGuest(change func(*Cluster, *guest, toolCall) error) func(*Nodes, toolCall) (string, error) {
-	return locked(func(c *Cluster, call toolCall) (string, error) {
+	return newLockedTool(func(c *Cluster, call toolCall) (string, error) {
 		g, err := c.findOwnGuest(call)
 		if err != nil {
 			return "", err
@@ -83,8 +83,8 @@ func (c *Cluster) newCreatedGuest(call toolCall) (*guest, error) {
 	return g, setOptions(c, g, call)
 }
 
-// allocate replaces a size in the configuration, such as "shared:1", with a volume.
-func (g *guest) allocate(key string) {
+// allocateVolume replaces a size in the configuration, such as "shared:1", with a volume.
+func (g *guest) allocateVolume(key string) {
 	storage, size, _ := strings.Cut(fmt.Sprint(g.config[key]), ":")
 	g.config[key] = fmt.Sprintf("%s:%d/vm-%[2]d-disk-0.raw,size=%sG", storage, g.vmid, size)
 }
@@ -103,7 +103,7 @@ func (c *Cluster) createVM(call toolCall) (string, error) {
 	g.config["net0"] = model + "=" + g.makeMAC() + "," + options
 	g.config["smbios1"] = "uuid=" + uuid.New().String()
 	g.config["vmgenid"] = uuid.New().String()
-	g.allocate("scsi0")
+	g.allocateVolume("scsi0")
 
 	c.guests[g.vmid] = g
 	c.addEndedTask(g, "qmcreate")
@@ -119,7 +119,7 @@ func (c *Cluster) createContainer(call toolCall) (string, error) {
 
 	g.isContainer = true
 	g.config["net0"] = call.options["net0"] + ",hwaddr=" + g.makeMAC() + ",type=veth"
-	g.allocate("rootfs")
+	g.allocateVolume("rootfs")
 
 	c.containers[g.vmid] = g
 	c.addEndedTask(g, "vzcreate")

@@ -9,13 +9,13 @@ import (
 var haTools = []tool{
 	{"ha-manager add", 1, onService(addService)},
 	{"ha-manager remove", 1, onService(removeService)},
-	{"ha-manager rules add node-affinity", 1, locked((*Cluster).addNodeAffinity)},
-	{"ha-manager crm-command node-maintenance", 2, locked((*Cluster).queueMaintenance)},
+	{"ha-manager rules add node-affinity", 1, newLockedTool((*Cluster).addNodeAffinity)},
+	{"ha-manager crm-command node-maintenance", 2, newLockedTool((*Cluster).queueMaintenance)},
 }
 
 // onService makes a tool of a change to the guest that an argument such as vm:100 names.
 func onService(change func(*Cluster, *guest)) func(*Nodes, toolCall) (string, error) {
-	return locked(func(c *Cluster, call toolCall) (string, error) {
+	return newLockedTool(func(c *Cluster, call toolCall) (string, error) {
 		for _, g := range c.listAll() {
 			if g.serviceID() == call.arguments[0] {
 				change(c, g)
