@@ -380,8 +380,8 @@ func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) 
 		others = append(others, companion)
 	}
 	for _, other := range others {
-		isThere := slices.ContainsFunc(to.residents, func(n *planner.Need) bool { return n.VM == other.VM })
-		if other.VM != m.VM && other.Method != planner.MethodOffline && u.staysWith(other) && !isThere {
+		isOther := func(n *planner.Need) bool { return n.VM == other.VM }
+		if other.VM != m.VM && other.Method != planner.MethodOffline && u.staysWith(other) && !slices.ContainsFunc(to.residents, isOther) {
 			notes, announced.separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
 		}
 	}

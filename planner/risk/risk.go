@@ -268,12 +268,14 @@ func (h *Host) addChange(out *Risk, b *Bound, d *Demand, sign float32, steps []i
 	history := newHistoryChange(limit, &there, &more, sign)
 	history.weights = weights.history
 	history.evenWeight = h.paybackWeight(r) / float32(share) // share is applied to the sum, and must not lower it
+	var weekly float64
 	if steps != nil {
-		later += history.sumSteps(there.History, more.History, steps)
+		weekly = history.sumSteps(there.History, more.History, steps)
 	} else {
-		later += history.sumScenarios(there.History, more.History)
+		weekly = history.sumScenarios(there.History, more.History)
 	}
-	if h.WeighsUsualDay && r.IsTraffic() {
+	later += weekly
+	if h.WeighsUsualDay && r.IsTraffic() && weekly != 0 { // what changes no day changes no usual one
 		later += usualDayShares[r] * sumUsualDay(limit, there.History, more.History, sign)
 	}
 
