@@ -51,7 +51,7 @@ func TestContainerCountsWithItsPeakEverywhere(t *testing.T) {
 			m.startContainer(fakeGuest{usedMiB: peak})
 			m.startContainer(fakeGuest{usedMiB: 10})
 			h, ctx := f.hosts[0], f.t.Context()
-			capacity, err := h.Capacity(ctx)
+			capacity, err := h.Capacity(ctx, api.CapacityQuery{})
 			if err != nil || capacity.Hosts[0].Fits != fits || capacity.OtherGuests != 0 || capacity.Hosts[0].VMs != 1 {
 				t.Errorf("N+1 with %v MiB: %+v, %v", peak, capacity, err)
 			}

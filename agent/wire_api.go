@@ -71,6 +71,7 @@ func (a *Agent) newSource(describer *scheduler.Describer) *server.Source {
 		Offers:     a.records.Offers,
 		Totals:     a.records.Totals,
 		Events:     a.events,
+		Surveyor:   a.capacity.Surveyor,
 		Failover:   a.capacity.Failover,
 		Drainer:    a.maintenance.Drainer,
 		Returner:   a.maintenance.Returner,

@@ -191,7 +191,6 @@ func (a *Agent) openAnalysis() (err error) {
 		ListFailures: func(ctx context.Context, guest string, p api.Period) []api.HostFailure {
 			return a.failures.ListIncidents(ctx, guest, p)
 		},
-		ComputePlan:  func(ctx context.Context) (api.ClusterPlan, error) { return a.advisor.ComputePlan(ctx) },
 		AdviceExpiry: func() time.Duration { return a.state.Config().Planner.ApprovalExpires.Duration },
 	}, far)
 

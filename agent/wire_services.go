@@ -63,6 +63,7 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 		Zone:           a.opts.Config.Mesh.Zone,
 		Audit:          a.records.Audit,
 		Own:            report,
+		ReadConditions: a.readConditions,
 		Clock:          a.opts.Store.Clock(),
 		PoolSpace:      a.driver.PoolSpace,
 		Definitions:    a.driver.Features().Definitions,

@@ -116,8 +116,9 @@ func (c *candidate) findHandicap(e *Evaluation) CoreSeconds {
 }
 
 // rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
-func (r *Round) rankCandidates() []candidate {
-	groups := r.groupVMs()
+func (r *Round) rankCandidates() []candidate { return r.rankGroups(r.groupVMs()) }
+
+func (r *Round) rankGroups(groups [][]int) []candidate {
 	all := make([]candidate, 0, len(groups))
 	for _, group := range groups {
 		c := r.newCandidate(group...)

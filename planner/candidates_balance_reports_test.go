@@ -45,7 +45,7 @@ func TestBalanceOverfillsNoHostAndPartsNoAntiAffineVMs(t *testing.T) {
 		}
 	}
 	// The gap was 0.82. What stays of it keeps the last place for a VM of 24 GiB.
-	hasPlace := slices.ContainsFunc(w.ids(), func(id HostID) bool { return w.hosts[id].sumMemory(0).findFree() >= 24<<10 })
+	hasPlace := slices.ContainsFunc(w.ids(), func(id HostID) bool { return w.hosts[id].sumMemory(0).FindFree() >= 24<<10 })
 	if gap := w.memoryGap(); gap > 0.21 || !hasPlace {
 		t.Errorf("a gap of %.2f stays; a place for 24 GiB: %v", gap, hasPlace)
 	}

@@ -106,8 +106,8 @@ func (r *Round) assignDisplacements(all []candidate) {
 			continue
 		}
 		left := r.h.sumMemoryFor(need)
-		lacks := need.Memory - left.findFree()
-		if r.h.indexOfVM(need.VM) >= 0 || r.h.IsArriving(need.VM) || lacks > 0 && left.unneeded < left.unallocated {
+		lacks := need.Memory - left.FindFree()
+		if r.h.indexOfVM(need.VM) >= 0 || r.h.IsArriving(need.VM) || lacks > 0 && left.Unneeded < left.Unallocated {
 			continue
 		}
 		if lacks <= 0 {

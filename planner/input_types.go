@@ -186,7 +186,7 @@ type VM struct {
 	// ZoneRival names a VM on another host of this zone because of which this one has to leave the
 	// zone; empty: there is none.
 	ZoneRival string `json:"zone_rival,omitempty"`
-	// Blockers keep the VM on its host: see FindBlockers. Other hosts get their blocker.Summary.
+	// Blockers keep the VM on its host: see FindBlockers.
 	Blockers blocker.List `json:"-"`
 	// IsRequested is true while an operator waits for the VM to migrate. A dirty rate that is only assumed then
 	// does not keep it: the copy is tried, and aborted if it makes no progress.

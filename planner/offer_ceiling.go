@@ -50,8 +50,8 @@ func (n *Need) isReturnTo(h *Host) bool { return n.Drain && n.Home.Host != "" &&
 // findFreeAboveCeiling returns Offer.MemoryFreeAboveCeiling.
 func (h *Host) findFreeAboveCeiling(need *Need) MiB {
 	left := h.sumMemoryFor(need)
-	if !h.HasNoCeiling || need.Overcommit != OvercommitToCeiling || left.unneeded <= left.unallocated {
+	if !h.HasNoCeiling || need.Overcommit != OvercommitToCeiling || left.Unneeded <= left.Unallocated {
 		return 0
 	}
-	return max(0, left.unneeded)
+	return max(0, left.Unneeded)
 }

@@ -51,35 +51,25 @@ func limitOfMemory(usable, merged MiB) MiB {
 	return usable + MiB(max(0, finiteOrZero(float64(merged))))
 }
 
-// memoryLedger is what is left of a host's memory in pages of one size.
-type memoryLedger struct {
-	// unallocated is left below the ceiling, and unneeded beside the guests' needs.
-	unallocated, unneeded MiB
-	// unsettled is what arriving guests may take beyond their needs, until they are measured here.
-	unsettled MiB
-}
-
-func (l memoryLedger) findFree() MiB { return min(l.unallocated, l.unneeded-l.unsettled) }
-
 // sumMemory counts VMs, leases, incoming VMs and holds. A pageKiB of 0 stands for ordinary pages.
-func (h *Host) sumMemory(pageKiB int) (left memoryLedger) {
+func (h *Host) sumMemory(pageKiB int) (left MemoryLedger) {
 	usable := h.usableCapacity().Memory
-	left.unallocated = usable * MiB(max(1, h.MemoryOvercommit))
-	left.unneeded = limitOfMemory(usable, h.MergedMemory)
+	left.Unallocated = usable * MiB(max(1, h.MemoryOvercommit))
+	left.Unneeded = limitOfMemory(usable, h.MergedMemory)
 
 	if pageKiB != 0 {
 		i := slices.IndexFunc(h.HugePages, func(x HugePages) bool { return x.SizeKiB == pageKiB })
 		if i < 0 {
-			return memoryLedger{}
+			return MemoryLedger{}
 		}
-		left.unallocated, left.unneeded = h.HugePages[i].Memory, h.HugePages[i].Memory
+		left.Unallocated, left.Unneeded = h.HugePages[i].Memory, h.HugePages[i].Memory
 	}
 
 	addGuest := func(size, need MiB, isArriving bool) {
-		left.unallocated -= size
-		left.unneeded -= need
 		if isArriving {
-			left.unsettled += size - need
+			left.AddArrival(size, need)
+		} else {
+			left.AddGuest(size, need)
 		}
 	}
 	for i := range h.VMs {
@@ -107,23 +97,23 @@ func (h *Host) findMemoryNeed(vm *VM) MiB {
 }
 
 // sumMemoryFor is sumMemory as a guest finds it.
-func (h *Host) sumMemoryFor(need *Need) memoryLedger {
+func (h *Host) sumMemoryFor(need *Need) MemoryLedger {
 	left := h.sumMemory(need.HugePageKiB)
 	if need.HugePageKiB != 0 {
 		return left
 	}
 
 	if h.HasNoCeiling {
-		left.unallocated += h.findAutomaticCeiling(need) - h.usableCapacity().Memory
+		left.Unallocated += h.findAutomaticCeiling(need) - h.usableCapacity().Memory
 	}
 	if need.RelievesMemory && !need.Drain {
-		left.unneeded += h.sumIdleNeeds()
+		left.Unneeded += h.sumIdleNeeds()
 	}
 	return left
 }
 
 // freeMemoryFor returns the largest size that the guest of a need may have.
-func (h *Host) freeMemoryFor(need *Need) MiB { return h.sumMemoryFor(need).findFree() }
+func (h *Host) freeMemoryFor(need *Need) MiB { return h.sumMemoryFor(need).FindFree() }
 
 // sumIdleNeeds returns by how much the guests' needs exceed their near forecasts. A guest may take that memory only if
 // its own host runs out. The risk of both hosts over the week then decides, because peaks need not coincide.
@@ -156,25 +146,25 @@ func (h *Host) competesForMemory() bool {
 // memoryRefusals says why a guest does not fit into the host's memory, and what would help.
 func (h *Host) memoryRefusals(need *Need, now time.Time) []Refusal {
 	left := h.sumMemoryFor(need)
-	if need.Memory <= left.findFree() {
+	if need.Memory <= left.FindFree() {
 		places := h.findKeptPlaces(need, now)
-		return places.refuseGuest(need.Memory, left.findFree())
+		return places.refuseGuest(need.Memory, left.FindFree())
 	}
-	if need.Memory <= min(left.unallocated, left.unneeded) {
+	if need.Memory <= min(left.Unallocated, left.Unneeded) {
 		return []Refusal{refuse(RefuseConcurrency, "has to measure the memory of the arriving VMs first")}
 	}
 
-	refusal := refuseMemory(need, left.findFree())
+	refusal := refuseMemory(need, left.FindFree())
 	switch {
 	case need.HugePageKiB > 0:
 	case need.Memory <= h.findFreeAboveCeiling(need):
 		refusal.Text += "; it fits at measured use, but more overcommit than the operator has made needs planner.memory_overcommit"
-	case h.HasNoCeiling && need.Memory <= left.unneeded:
+	case h.HasNoCeiling && need.Memory <= left.Unneeded:
 		refusal.Text += fmt.Sprintf("; it fits at measured use, which needs --overcommit: the host would lack %s if all its guests used their full size",
-			units.FormatSize(need.Memory-left.unallocated))
-	case !h.HasNoCeiling && left.unallocated < 0:
+			units.FormatSize(need.Memory-left.Unallocated))
+	case !h.HasNoCeiling && left.Unallocated < 0:
 		refusal.Text += fmt.Sprintf("; its VMs already exceed the limit by %s, and a higher planner.memory_overcommit there would let it take VMs",
-			units.FormatSize(-left.unallocated))
+			units.FormatSize(-left.Unallocated))
 	}
 	return []Refusal{refusal}
 }

@@ -83,7 +83,7 @@ func (h *Host) isOwnLayoutWith(need *Need) bool {
 	}
 
 	limit := h.usableCapacity().Memory * MiB(max(1, h.MemoryOvercommit))
-	allocated := limit - h.sumMemory(0).unallocated
+	allocated := limit - h.sumMemory(0).Unallocated
 	return need.Overcommit == OvercommitAnywhere || allocated+need.Memory <= h.OperatorMemory+roundingMemory
 }
 

@@ -70,10 +70,10 @@ func (n *Need) DescribeOffConflict(guests longterm.OffGuests) string {
 
 // FindOffZoneRival names one of the guests that must not share a zone with the VM; empty: there is none.
 func (n *Need) FindOffZoneRival(guests longterm.OffGuests) string {
-	groups := ZoneGroups(n.AntiAffinity)
+	rule := NewZoneRule(n.VM, n.AntiAffinity)
 	for i := range guests {
 		g := &guests[i]
-		isInGroup := g.Rules != nil && SharesZoneGroup(g.Rules.AntiAffinity, groups)
+		isInGroup := g.Rules != nil && rule.Excludes(VMID(g.ID), g.Rules.AntiAffinity)
 		if isInGroup && n.asRuled().meetsOffGuest(g, n.UsualHours) {
 			return g.Name
 		}

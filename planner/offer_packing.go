@@ -38,15 +38,11 @@ func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) 
 // FreeMemory returns the memory in pages of that size which may still be allocated; 0 stands for
 // ordinary pages.
 func (h *Host) FreeMemory(hugePageKiB int, _ Policy) MiB {
-	return h.sumMemory(hugePageKiB).findFree()
+	return h.sumMemory(hugePageKiB).FindFree()
 }
 
-// FreeOvercommittedMemory returns the two amounts of ordinary memory of which FreeMemory is the lesser, once the
-// arriving VMs are measured.
-func (h *Host) FreeOvercommittedMemory(Policy) (unallocated, unoccupied MiB) {
-	left := h.sumMemory(0)
-	return left.unallocated, left.unneeded
-}
+// SumMemory returns the ledger of the ordinary memory.
+func (h *Host) SumMemory() MemoryLedger { return h.sumMemory(0) }
 
 // HasOrGets says whether a VM is on the host, or has a lease there.
 func (h *Host) HasOrGets(vm VMID) bool {

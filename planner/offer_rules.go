@@ -197,18 +197,3 @@ func (l location) describeAs(word string) string {
 	}
 	return "on " + cmp.Or(l.name, string(l.id))
 }
-
-// ZoneGroups returns the rules of an anti-affinity that keep VMs in different zones.
-func ZoneGroups(antiAffinity []string) (out []string) {
-	for _, rule := range antiAffinity {
-		if names.IsZoneGroup(rule) {
-			out = append(out, strings.ToLower(rule))
-		}
-	}
-	return out
-}
-
-// SharesZoneGroup says whether an anti-affinity has one of some results of ZoneGroups.
-func SharesZoneGroup(antiAffinity, groups []string) bool {
-	return slices.ContainsFunc(groups, func(g string) bool { return containsFold(antiAffinity, g) })
-}

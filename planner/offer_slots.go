@@ -85,7 +85,7 @@ func (h *Host) countSlots(classes []SlotClass, p float64, now time.Time) []Slot 
 	peak := shared.loads[units.CPU].Peak()
 	usable := h.usableCapacity()
 	cpuFree := float64(usable.CPU) - peak.At(p)
-	memFree := float64(h.sumMemory(0).findFree()) - findKept(h.sumGrowth(), now).MemoryMiB
+	memFree := float64(h.sumMemory(0).FindFree()) - findKept(h.sumGrowth(), now).MemoryMiB
 	for i, c := range classes {
 		byCPU, byMem := countFitting(cpuFree, float64(c.VCPU)), countFitting(memFree, float64(c.Memory))
 		s := &out[i]

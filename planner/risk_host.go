@@ -22,11 +22,33 @@ type keptSums struct {
 	at      time.Time
 	demands []risk.Demand
 	total   *risk.Demand
+	// inherited has some of these from before VMs have come or gone; nil: it has none.
+	inherited map[VMID]risk.Demand
 }
 
 // KeepSums saves time where many rounds and offers see the same VMs, and changes no result. Call it again when
 // a VM has been overwritten. The host and its copies must then not be used by two goroutines at a time.
 func (h *Host) KeepSums() { h.sums = &keptSums{vms: h.VMs, limits: h.limits(), channels: h.Channels} }
+
+// RenewSums is KeepSums for a copy of a host at which VMs have come or gone. All others must be as they were.
+func (h *Host) RenewSums() {
+	earlier := h.sums
+	h.KeepSums()
+
+	if earlier == nil || earlier.limits != h.sums.limits { // a new limit needs further assumptions
+		return
+	}
+
+	h.sums.at, h.sums.inherited = earlier.at, earlier.inherited
+	if earlier.demands == nil {
+		return
+	}
+
+	h.sums.inherited = make(map[VMID]risk.Demand, len(earlier.vms))
+	for i := range earlier.vms {
+		h.sums.inherited[earlier.vms[i].ID] = earlier.demands[i]
+	}
+}
 
 // findSums returns nil unless sums are kept and hold for the host as it is.
 func (h *Host) findSums() *keptSums {
@@ -48,11 +70,18 @@ func (h *Host) listScenarios(now time.Time) []risk.Demand {
 		return k.demands
 	}
 	demands := make([]risk.Demand, len(h.VMs))
+	var inherited map[VMID]risk.Demand
+	if k != nil && k.inherited != nil && k.at.Equal(now) {
+		inherited = k.inherited
+	}
 	for i := range h.VMs {
-		demands[i] = h.VMs[i].scenarios(now, h.Lookahead)
+		var isKnown bool
+		if demands[i], isKnown = inherited[h.VMs[i].ID]; !isKnown {
+			demands[i] = h.VMs[i].scenarios(now, h.Lookahead)
+		}
 	}
 	if k != nil {
-		k.at, k.demands, k.total = now, demands, nil
+		k.at, k.demands, k.total, k.inherited = now, demands, nil, nil
 	}
 	return demands
 }

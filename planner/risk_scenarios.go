@@ -41,7 +41,6 @@ const networkBurstShare = 0.25
 
 // scenarios returns the VM's demand in the scenarios that hold now.
 func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) {
-	far := [units.Resources]*predict.Forecast{&vm.Far.CPU, &vm.Far.Mem, &vm.Far.Disk, &vm.Far.Network}
 	var space [units.Resources]Demand
 	for r, near := range vm.wholeDemandsIn(&space) {
 		if near == nil {
@@ -49,7 +48,8 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 		}
 		seen := vm.Observed.ofResource(units.Resource(r))
 		var day *Demand
-		if f := demandOf(far[r]); far[r].Ready {
+		if far := vm.Far.ofResource(units.Resource(r)); far.Ready {
+			f := demandOf(far)
 			day = &f
 		}
 		d[r].Ahead = seen.scenariosAhead(near, day)

@@ -61,18 +61,30 @@ func encodeValues(s *risk.Series) (w valuesWire) {
 	if len(s.Ahead) == 0 {
 		return w
 	}
-	highest := max(risk.FindHighest(s.Ahead), risk.FindHighest(s.History), 1e-6)
+	highest := max(risk.FindHighest(s.Ahead), risk.FindHighest(s.History), leastHighest)
 	encoded := make([]byte, 2*(len(s.Ahead)+len(s.History)))
 	rest := encoded
 	for _, values := range [][]float32{s.Ahead, s.History} {
 		for i, v := range values {
-			if v > 0 {
-				binary.BigEndian.PutUint16(rest[2*i:], uint16(v/highest*math.MaxUint16+0.5))
-			}
+			binary.BigEndian.PutUint16(rest[2*i:], roundToShare(v, highest))
 		}
 		rest = rest[2*len(values):]
 	}
 	return valuesWire{Highest: highest, Values: encoded, BurstVariance: s.BurstVariance}
+}
+
+// leastHighest keeps a series of zeros from being divided by zero.
+const leastHighest = 1e-6
+
+func roundToShare(value, highest float32) uint16 {
+	if !(value > 0) {
+		return 0
+	}
+	return uint16(value/highest*math.MaxUint16 + 0.5)
+}
+
+func expandShare(share uint16, highest float32) float32 {
+	return float32(share) / math.MaxUint16 * highest
 }
 
 func encodeFlows(flows []risk.Flow) []flowWire {
@@ -136,7 +148,7 @@ func (w *valuesWire) decodeValues() (s risk.Series, isValid bool) {
 	}
 	values := make([]float32, n)
 	for i := range values {
-		values[i] = float32(binary.BigEndian.Uint16(w.Values[2*i:])) / math.MaxUint16 * w.Highest
+		values[i] = expandShare(binary.BigEndian.Uint16(w.Values[2*i:]), w.Highest)
 	}
 	s.Ahead, s.History = values[:risk.AheadSteps:risk.AheadSteps], values[risk.AheadSteps:]
 	s.BurstVariance = toVariance(w.BurstVariance)

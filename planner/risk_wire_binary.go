@@ -69,7 +69,7 @@ func (w *profileWriter) writeFlows(flows []flowWire) {
 		w.writeBytes([]byte(f.Via))
 		w.writeBytes([]byte(f.Measure))
 		w.writeFloat(f.Share)
-		w.writeNumber(uint64(boolToInt(f.Of != nil)))
+		w.writeFlag(f.Of != nil)
 		if f.Of != nil {
 			w.writeValues(f.Of)
 		}
@@ -119,7 +119,7 @@ func (r *profileReader) readFlows() []flowWire {
 	for i := range flows {
 		route := risk.Route{Via: string(r.readBytes()), Measure: risk.Measure(r.readBytes())}
 		flows[i] = flowWire{Route: route, Share: r.readFloat()}
-		if r.readNumber() != 0 {
+		if r.readFlag() {
 			flows[i].Of = new(r.readValues())
 		}
 	}

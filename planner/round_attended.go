@@ -21,6 +21,8 @@ type Attended struct {
 	Probe  Prober
 	// Repair is set if the migration under review frees capacity for that. It then needs no gain, but must add no risk.
 	Repair Repair
+	// IsPreview leaves out the texts of the terms of costs, which a plan does not show.
+	IsPreview bool
 	// CheckFailover is as in Round.
 	CheckFailover func(vms []VMID, to HostID) []Refusal
 }
@@ -62,7 +64,7 @@ func (a *Attended) newRound(rng *rand.Rand) *Round {
 	state := a.State.withConfirmedOverload(a.Now)
 	state.Rest = nil
 	r := newRound(a.Now, a.Host, peers, state, a.Policy, rng, nil)
-	r.isAttended = true
+	r.isAttended, r.isLean = true, a.IsPreview
 	r.CheckFailover = a.CheckFailover
 	return r
 }
@@ -86,7 +88,7 @@ func (a *Attended) Review(vm VMID, to HostID) (Conclusion, []Refusal) {
 	}
 	r.findGap()
 	r.findOpenPreferences()
-	all := r.rankCandidates()
+	all := r.rankGroups(r.selectGroupsFor(vm))
 	i := slices.IndexFunc(all, func(c candidate) bool { return c.hasVM(vm) })
 	if i < 0 {
 		return Conclusion{}, []Refusal{refuse(RefuseNoPlace, "the VM no longer runs on %s", r.h.displayName())}
@@ -112,6 +114,19 @@ func (a *Attended) Review(vm VMID, to HostID) (Conclusion, []Refusal) {
 		return Conclusion{}, r.nameDestination(only.Refusals)
 	}
 	return s.conclude(), nil
+}
+
+// selectGroupsFor returns the groups of VMs on which the verdict about one VM depends. The others only matter if they
+// compete to free capacity, or have priorities.
+func (r *Round) selectGroupsFor(vm VMID) [][]int {
+	groups := r.groupVMs()
+	if len(r.h.UnmetNeeds) > 0 || r.h.hasPriorities() {
+		return groups
+	}
+
+	place := r.h.indexOfVM(vm)
+
+	return slices.DeleteFunc(slices.Clone(groups), func(group []int) bool { return !slices.Contains(group, place) })
 }
 
 func (c *candidate) hasVM(id VMID) bool {

@@ -1,11 +1,8 @@
 package advice
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,19 +11,13 @@ import (
 	"headroom/agent/cluster"
 	"headroom/agent/peers"
 	"headroom/agent/work"
-	"headroom/mesh"
 	"headroom/planner"
-	"headroom/planner/packing"
 )
 
 const (
-	methodSnapshot = "plan-snapshot" // pageRequest -> a page
-	methodRecall   = "plan-recall"   // recallRequest -> knownPlan
+	methodRecall = "plan-recall" // recallRequest -> knownPlan
 
-	// gatherTime and gatherBytes are what all hosts together may take for their snapshots.
-	gatherTime  = 8 * time.Second
-	gatherBytes = 192 << 20
-	searchTime  = 15 * time.Second
+	searchTime = 15 * time.Second
 )
 
 // Options is what an Advisor is made from.
@@ -48,7 +39,6 @@ type Advisor struct {
 	known     knownPlans
 	following work.Semaphore // guards followed
 	followed  followedPlan
-	weeks     weekCache
 }
 
 // New returns an Advisor. It answers other hosts once Serve is called.
@@ -58,49 +48,72 @@ func New(o Options) *Advisor {
 
 // Serve begins to answer other hosts.
 func (a *Advisor) Serve() {
-	if a.opts.Mesh != nil {
-		a.opts.Mesh.Handle(methodSnapshot, a.answerSnapshot)
-	}
 	cluster.Handle(a.opts.Mesh, methodRecall, a.answerRecall)
 }
 
 // ComputePlan returns the newest plan of any host, without the steps that are no longer valid and with those that
 // have become worthwhile.
 func (a *Advisor) ComputePlan(ctx context.Context) (api.ClusterPlan, error) {
-	return a.renewPlan(ctx, &a.weeks)
+	plan, _, err := a.PlanSurvey(ctx)
+	return plan, err
 }
 
-func (a *Advisor) renewPlan(ctx context.Context, cache *weekCache) (api.ClusterPlan, error) {
+// planKey is that of the plan in a survey.
+type planKey struct{}
+
+// PlanSurvey is ComputePlan with the survey on which the plan rests. That is nil if the hosts could not be asked.
+func (a *Advisor) PlanSurvey(ctx context.Context) (api.ClusterPlan, *capacity.Survey, error) {
+	began := time.Now()
+
+	plan, survey, err := a.renewPlan(ctx, a.opts.Surveyor.UpdateSurvey)
+	if err == nil {
+		plan.AgeS = max(0, began.Sub(plan.At).Truncate(time.Second)).Seconds()
+	}
+
+	return plan, survey, err
+}
+
+type surveySource func(context.Context, capacity.Detail) (*capacity.Survey, error)
+
+func (a *Advisor) renewPlan(ctx context.Context, getSurvey surveySource) (api.ClusterPlan, *capacity.Survey, error) {
 	release, err := a.computing.Acquire(ctx)
 	if err != nil {
-		return api.ClusterPlan{}, err
+		return api.ClusterPlan{}, nil, err
 	}
 	defer release()
+
 	layout := a.opts.Failover.ReadLayout()
+
 	var standing knownPlan
 	var recalling sync.WaitGroup
 	recalling.Go(func() { standing = a.recallPlan(ctx, "") })
-	replies := a.gatherSnapshots(ctx, append(a.opts.Hosts.ListPeers(), a.opts.Hosts.Self()), cache)
+	survey, err := getSurvey(ctx, capacity.ForPlan)
 	recalling.Wait()
-	if err := ctx.Err(); err != nil {
-		return api.ClusterPlan{}, err
-	}
-	plan, err := a.previewPlan(ctx, replies, &standing, layout)
 	if err != nil {
-		return api.ClusterPlan{}, fmt.Errorf("%w: compute the plan: %w", api.ErrConflict, err)
+		return api.ClusterPlan{}, nil, err
 	}
-	isPartial := plan.IsTruncated || slices.ContainsFunc(replies, func(r snapshotReply) bool { return r.Missing != nil && r.Host.CanAnswer() })
-	a.known.addPlan(knownPlan{Migrations: plan.ListMoves(), Layout: layout, IsPartial: isPartial, steps: plan.Steps})
-	return plan, nil
+
+	kept, isKept := survey.FindAnswer[api.ClusterPlan](planKey{})
+	if isKept && kept.ID == api.PlanID(standing.Migrations) {
+		return kept, survey, nil
+	}
+
+	if isKept { // another plan is newer, and rests on a later demand
+		if survey, err = a.opts.Surveyor.RenewSurvey(ctx, capacity.ForPlan); err != nil {
+			return api.ClusterPlan{}, nil, err
+		}
+	}
+
+	plan, err := a.previewPlan(ctx, survey, &standing, layout)
+	if err != nil {
+		return api.ClusterPlan{}, survey, fmt.Errorf("%w: compute the plan: %w", api.ErrConflict, err)
+	}
+
+	return plan, survey, nil
 }
 
-type (
-	snapshotReply   = cluster.Reply[*hostSnapshot]
-	snapshotReplies = cluster.Replies[*hostSnapshot]
-)
-
 func (a *Advisor) previewPlan(
-	ctx context.Context, replies snapshotReplies, standing *knownPlan, layout capacity.Layout,
+	ctx context.Context, survey *capacity.Survey, standing *knownPlan, layout capacity.Layout,
 ) (plan api.ClusterPlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, capacity.CompareTime)
 	defer cancel()
@@ -109,74 +122,36 @@ func (a *Advisor) previewPlan(
 			err = fmt.Errorf("the planner has failed on the data of a host; report this as a bug: %v", cause)
 		}
 	}()
-	var errCheck error
-	now := time.Now()
-	in := planInput{Now: now, Snapshots: replies.ListAnswers(), IsStandingFresh: standing.isFresh(layout)}
-	in.IsLate = func() bool { return ctx.Err() != nil || errCheck != nil || time.Since(now) > searchTime }
-	in.LoadCheck = sync.OnceValue(func() (check *packing.MoveCheck) {
-		check, errCheck = a.loadCheck(ctx, replies)
-		return check
-	})
+
+	began, reports := time.Now(), survey.ListPlannedReports()
+	comparer := a.opts.Surveyor.NewComparer(&reports, nil)
+
+	in := planInput{Start: comparer.NewCluster(ctx).NewPreview(), IsStandingFresh: standing.isFresh(layout)}
+	in.IsLate = func() bool { return ctx.Err() != nil || time.Since(began) > searchTime }
 	for _, m := range standing.Migrations {
 		in.Standing = append(in.Standing, toPlannedMigration(m))
 	}
+
 	result := computePlan(in)
-	if err := cmp.Or(errCheck, ctx.Err()); err != nil {
+	if err := ctx.Err(); err != nil {
 		return plan, err
 	}
-	return describePlan(&result, replies), nil
-}
 
-// loadCheck gathers the capacity reports of the hosts that take part in the plan.
-func (a *Advisor) loadCheck(ctx context.Context, replies snapshotReplies) (*packing.MoveCheck, error) {
-	var peers []cluster.Host
-	for _, r := range replies {
-		if !r.Host.IsSelf && r.Missing == nil {
-			peers = append(peers, r.Host)
-		}
-	}
-	reports, err := a.opts.Surveyor.GatherForPlan(ctx, peers)
-	if err != nil {
-		return nil, err
-	}
-	return a.opts.Surveyor.NewComparer(&reports, nil).NewCluster(ctx).NewMoveCheck(), nil
-}
+	plan = describePlan(&result, in.Start, reports.Unreachable)
+	plan.At = survey.At().UTC()
 
-func (a *Advisor) encodeOwnPage(ctx context.Context, r pageRequest) ([]byte, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	now := time.Now()
-	return takeSnapshot(now, a.opts.Host(), a.opts.Cluster.List(), a.opts.View.State(), a.opts.View.Policy()).EncodePage(now, r)
-}
-
-func (a *Advisor) answerSnapshot(ctx context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
-	var r pageRequest
-	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("decode the request: %w", err)
-	}
-	return a.encodeOwnPage(ctx, r)
-}
-
-// gatherSnapshots also encodes this host's own, so that every host computes with the same rounding.
-func (a *Advisor) gatherSnapshots(ctx context.Context, targets []cluster.Host, cache *weekCache) snapshotReplies {
-	budget := &cluster.Budget{MaxBytes: gatherBytes}
-	return cluster.AskAll(ctx, targets, gatherTime, func(ctx context.Context, h cluster.Host) (*hostSnapshot, error) {
-		var weeks hostWeeks
-		if !h.IsSelf {
-			weeks = cache.takeWeeks(h.ID)
-			defer cache.keepWeeks(h.ID, weeks)
-		}
-		snapshot, err := readSnapshot(time.Now(), weeks, func(r pageRequest) ([]byte, error) {
-			if h.IsSelf {
-				return a.encodeOwnPage(ctx, r)
-			}
-			return cluster.CallWithin(ctx, budget, a.opts.Mesh, h.ID, methodSnapshot, r)
-		})
-		if err != nil {
-			return nil, err
-		}
-		snapshot.Host.ID, snapshot.Host.Name, snapshot.Host.Zone = h.ID, h.Name, h.Zone // whatever the answer says
-		return snapshot, nil
+	isPartial := plan.IsTruncated || reports.HasUnknownLiveHost || in.Start.Hosts[a.opts.ID] == nil
+	a.known.addPlan(knownPlan{
+		Migrations: plan.ListMoves(),
+		Layout:     layout,
+		Revisions:  survey.SumRevisions(),
+		IsPartial:  isPartial,
+		steps:      plan.Steps,
 	})
+
+	if !comparer.HasFailed() && survey.LacksOnly(plan.Missing) {
+		survey.KeepAnswer(planKey{}, plan)
+	}
+
+	return plan, nil
 }

@@ -122,14 +122,14 @@ func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m p
 	if m.ForVM == "" {
 		return ""
 	}
-	reply := a.gatherSnapshots(ctx, a.opts.Hosts.Select(m.ForHost), nil)[0]
-	if reply.Missing != nil {
-		return reply.Host.Name + ": " + reply.Missing.Error()
+	asking, err := a.opts.Surveyor.FetchPlanning(ctx, m.ForHost)
+	if err != nil {
+		return err.Error()
 	}
-	if vm := state.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && findForbidden(vm) != "" {
+	if vm := state.FindVM(&asking.Host, m.ForVM); vm != nil && findForbidden(vm) != "" {
 		return findForbidden(vm)
 	}
-	round.Host.UnmetNeeds, obstacle = reply.Answer.AskForCapacity(round.Now, m.ForVM, &round.Host, round.Policy)
+	round.Host.UnmetNeeds, obstacle = asking.AskForCapacity(round.Now, m.ForVM, &round.Host, round.Policy)
 	return obstacle
 }
 

@@ -47,14 +47,11 @@ type plannedStep struct {
 
 // planInput is what a plan is computed from.
 type planInput struct {
-	Now       time.Time
-	Snapshots []*hostSnapshot
+	Start *packing.Preview
 	// Standing are the steps of the previous plan. Those that are still valid are kept.
 	Standing []plannedMigration
 	// IsStandingFresh spares the search for better steps, if these need no change: see knownPlan.isFresh.
 	IsStandingFresh bool
-	// LoadCheck returns the same check on each call, or nil.
-	LoadCheck func() *packing.MoveCheck
 	// IsLate ends the search.
 	IsLate func() bool
 }
@@ -89,11 +86,10 @@ type computation struct {
 // computePlan returns the migrations that mode auto would make if demand stayed as it is forecast, and those that
 // only an operator starts: to copy local disks, and to restore N+1.
 func computePlan(in planInput) computedPlan {
-	start := plannedCluster{hosts: map[planner.HostID]*plannedHost{}, loadCheck: in.LoadCheck}
+	start := plannedCluster{Preview: in.Start}
 	vms := 0
-	for _, s := range in.Snapshots {
-		start.hosts[s.Host.ID] = newHost(in.Now, *s)
-		vms += len(s.Host.VMs)
+	for _, h := range start.Hosts {
+		vms += len(h.Host.VMs)
 	}
 	if vms > checkedVMs {
 		if plan := previewAll(in, start, false); plan.WhyLosesFailover == "" {
@@ -104,7 +100,7 @@ func computePlan(in planInput) computedPlan {
 }
 
 func previewAll(in planInput, start plannedCluster, checksEachStep bool) computedPlan {
-	p := &computation{now: in.Now, isLate: in.IsLate, ids: slices.Sorted(maps.Keys(start.hosts)), checksEachStep: checksEachStep, current: start,
+	p := &computation{now: start.Now, isLate: in.IsLate, ids: start.IDs, checksEachStep: checksEachStep, current: start,
 		incompatible: map[route]string{}, lastStay: map[planner.HostID]planner.Decision{}}
 	firstBalancing := slices.IndexFunc(in.Standing, func(m plannedMigration) bool { return m.Cause.IsOptional() })
 	if firstBalancing < 0 {
@@ -117,13 +113,13 @@ func previewAll(in planInput, start plannedCluster, checksEachStep bool) compute
 	p.addBalancing(in.Standing[firstBalancing:], in.IsStandingFresh)
 
 	plan := computedPlan{Steps: p.current.steps, After: map[planner.HostID]*planner.Host{}, Stays: p.lastStay, IsTruncated: p.isOver()}
-	for id, h := range p.current.hosts {
+	for id, h := range p.current.Hosts {
 		plan.After[id] = &h.Host
 	}
-	plan.IsRepairCutOff = p.isRepairCutOff && !p.isOver() && p.current.loadCheck().LacksFailover()
+	plan.IsRepairCutOff = p.isRepairCutOff && !p.isOver() && p.current.Check.LacksFailover()
 	if len(plan.Steps) > 0 {
-		plan.WhyLosesFailover = start.loadCheck().WhyPlanBreaksFailover(p.current.loadCheck())
-		plan.RestoresFailover = start.loadCheck().LacksFailover() && !p.current.loadCheck().LacksFailover()
+		plan.WhyLosesFailover = start.Check.WhyPlanBreaksFailover(p.current.Check)
+		plan.RestoresFailover = start.Check.LacksFailover() && !p.current.Check.LacksFailover()
 	}
 	return plan
 }
@@ -179,7 +175,7 @@ func (p *computation) keepValidSteps(migrations []plannedMigration) {
 func (p *computation) addSteps() {
 	for hasGrown := true; hasGrown; {
 		hasGrown = false
-		waiting := slices.DeleteFunc(slices.Clone(p.ids), func(id planner.HostID) bool { return p.current.hosts[id].Frozen != "" })
+		waiting := slices.DeleteFunc(slices.Clone(p.ids), func(id planner.HostID) bool { return p.current.Hosts[id].Frozen != "" })
 		for len(waiting) > 0 && !p.isOver() {
 			next := slices.MaxFunc(waiting, func(a, b planner.HostID) int { return cmp.Compare(p.findLoad(a), p.findLoad(b)) })
 			if p.addStepOf(next) {
@@ -192,7 +188,7 @@ func (p *computation) addSteps() {
 }
 
 func (p *computation) findLoad(id planner.HostID) float64 {
-	digest := &p.current.hosts[id].digest
+	digest := &p.current.Hosts[id].Digest
 	if p.balances && digest.Use != nil {
 		return digest.Use.NeededShare()
 	}
@@ -214,7 +210,7 @@ func (p *computation) addStepOf(id planner.HostID) bool {
 // freeCapacity returns the cluster after a host has sent VMs away and received one of the needs.
 func (p *computation) freeCapacity(id planner.HostID, unmet []planner.UnmetNeed) (plannedCluster, bool) {
 	attempt := p.current
-	for i := 0; i < maxDisplacementSteps && attempt.hosts[id].Frozen == ""; i++ {
+	for i := 0; i < maxDisplacementSteps && attempt.Hosts[id].Frozen == ""; i++ {
 		r := p.newRound(attempt, id)
 		r.Host.UnmetNeeds = unmet
 		var isFound bool

@@ -1,8 +1,8 @@
 package advice
 
 import (
+	"bytes"
 	"fmt"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -21,7 +21,7 @@ func newForecast(cores float64, step time.Duration, steps int) predict.Forecast 
 }
 
 // newSnapshot returns a host of 64 cores with quiet VMs. Sizes are in GiB.
-func newSnapshot(name string, size planner.MiB, vms ...planner.MiB) *hostSnapshot {
+func newSnapshot(name string, size planner.MiB, vms ...planner.MiB) *packing.Planning {
 	h := planner.Host{ID: planner.HostID(name), Name: name, Complete: true, View: planner.ClusterView{Stable: true},
 		Capacity: planner.Capacity{CPU: 64, Memory: 1024 * size}}
 	for i, size := range vms {
@@ -29,16 +29,26 @@ func newSnapshot(name string, size planner.MiB, vms ...planner.MiB) *hostSnapsho
 		h.VMs = append(h.VMs, planner.VM{ID: planner.VMID(id), Name: id, VCPUs: 2, Memory: 1024 * size, Measured: true,
 			HasDirtyRate: true, CPU: newForecast(0.125, time.Minute, 2)})
 	}
-	return takeSnapshot(testTime, h, nil, planner.State{}, planner.DefaultPolicy())
+	return packing.NewPlanning(testTime, h, nil, planner.State{}, planner.DefaultPolicy())
 }
 
-func newInput(snapshots ...*hostSnapshot) planInput {
+func newInput(snapshots ...*packing.Planning) planInput {
 	var reports []*packing.HostReport
 	for _, s := range snapshots {
-		reports = append(reports, packing.NewHostReport(s.Host, nil, s.Policy, testTime))
+		reports = append(reports, newReport(s))
 	}
-	check := packing.NewCluster(reports, 0, planner.DefaultPolicy(), testTime).NewMoveCheck()
-	return planInput{Now: testTime, Snapshots: snapshots, LoadCheck: func() *packing.MoveCheck { return check }, IsLate: func() bool { return false }}
+	return newInputOf(reports...)
+}
+
+func newReport(s *packing.Planning) *packing.HostReport {
+	report := packing.NewHostReport(s.Host, nil, s.Policy, testTime)
+	report.Planning = s
+	return report
+}
+
+func newInputOf(reports ...*packing.HostReport) planInput {
+	start := packing.NewCluster(reports, 0, planner.DefaultPolicy(), testTime).NewPreview()
+	return planInput{Start: start, IsLate: func() bool { return false }}
 }
 
 func TestStandingStepIsKeptWhileItIsValid(t *testing.T) {
@@ -92,56 +102,26 @@ func TestLateSearchIsTruncated(t *testing.T) {
 	}
 }
 
-func TestSnapshotSurvivesItsPages(t *testing.T) {
-	sent := newSnapshot("a", 512, slices.Repeat([]planner.MiB{4}, 60)...)
-	for i := range sent.Host.VMs {
-		vm := &sent.Host.VMs[i]
-		vm.Directions = planner.Directions{Sent: []byte{byte(i), 2, 3}, Received: []byte{4, 5}}
-		vm.Far.CPU = newForecast(float64(i), predict.NextDayStep, 96)
-		vm.Observed.Network = planner.Observed{Past: slices.Repeat([]float32{float32(i)}, planner.PastSteps), PastUntil: testTime}
-	}
-	pages, otherClock := 0, testTime.Add(time.Hour)
-	got, err := readSnapshot(otherClock, hostWeeks{}, func(r pageRequest) ([]byte, error) {
-		pages++
-		return sent.EncodePage(testTime, r)
-	})
-	if err != nil || pages < 4 || len(got.Host.VMs) != len(sent.Host.VMs) {
-		t.Fatalf("%d pages: %v", pages, err)
-	}
-	for i, vm := range got.Host.VMs {
-		want := sent.Host.VMs[i]
-		if seen := vm.Observed.Network; !slices.Equal(seen.Past, want.Observed.Network.Past) || !seen.PastUntil.Equal(otherClock) {
-			t.Errorf("the history of %s differs", vm.Name)
-		}
-		vm.Observed = want.Observed
-		if !reflect.DeepEqual(vm, want) {
-			t.Fatalf("got %+v, want %+v", vm, want)
-		}
-	}
-}
-
-// FuzzSnapshot plans with whatever another host sends.
-func FuzzSnapshot(f *testing.F) {
-	seed := newSnapshot("a", 64, 16, 16)
-	head, _ := seed.EncodePage(testTime, pageRequest{})
-	vms, _ := seed.EncodePage(testTime, pageRequest{WantsVMs: true})
-	f.Add(head, vms)
-	f.Add(head, []byte(`{"vms":[{"id":"x","sent_steps":9,"received_steps":-1}]}`))
-	f.Add(head, vms[:len(vms)-1])
-	f.Add(head, []byte(`{"vms":[{"id":"x","demands":[{"past_steps":-1}]}],"has_more":true}`))
-	f.Fuzz(func(t *testing.T, head, vms []byte) {
-		s, err := readSnapshot(testTime, hostWeeks{}, func(r pageRequest) ([]byte, error) {
-			if r.WantsVMs {
-				return vms, nil
-			}
-			return head, nil
-		})
+// FuzzPlanning plans with whatever another host sends.
+func FuzzPlanning(f *testing.F) {
+	query := packing.Query{Profiles: true, Devices: true, Planning: true}
+	seed := newReport(newSnapshot("a", 64, 16, 16))
+	vms, _ := seed.EncodePage(query)
+	host, _ := seed.EncodePage(packing.Query{PlanningHost: true})
+	f.Add(vms, host)
+	f.Add(vms[:len(vms)-1], host)
+	f.Add(bytes.ReplaceAll(vms, []byte("a-001"), []byte("a-000")), host)
+	f.Add(vms, []byte(`{"host":{"draining":true}}`))
+	f.Fuzz(func(t *testing.T, vms, host []byte) {
+		report, err := packing.ReadHostReport(query, func(packing.Query) ([]byte, error) { return vms, nil })
 		if err != nil {
 			return
 		}
-		s.Host.ID = "a"
-		in := newInput(seed, newSnapshot("b", 64), newSnapshot("c", 64, 16, 16, 16))
-		in.Snapshots[0] = s
+		report.ID = "a"
+		if report.ReadPlanning(host, testTime) != nil {
+			return
+		}
+		in := newInputOf(report, newReport(newSnapshot("b", 64)), newReport(newSnapshot("c", 64, 16, 16, 16)))
 		for _, step := range computePlan(in).Steps {
 			if step.From == step.To {
 				t.Errorf("%s migrates to its own host", step.VM)
@@ -150,7 +130,33 @@ func FuzzSnapshot(f *testing.F) {
 	})
 }
 
-// Gossip, and so the layout, shows an uncordon seconds after the snapshots do.
+func TestPlanKeepsZonesApartWhereverTheRivalIs(t *testing.T) {
+	group := []string{"zones:db"}
+	rival := planner.Need{VM: "rival", From: "d", Memory: 1024, Rules: planner.Rules{AntiAffinity: group}}
+
+	for where, addRival := range map[string]func(*planner.Host){
+		"nowhere":  func(*planner.Host) {},
+		"running":  func(h *planner.Host) { h.VMs[0].Policy.AntiAffinity = group },
+		"arriving": func(h *planner.Host) { h.Incoming = []planner.Incoming{{Need: rival, Stranded: true}} },
+		"reserved": func(h *planner.Host) { h.Held = []planner.Need{rival} },
+	} {
+		full, empty, other := newSnapshot("a", 64, 16, 16, 16), newSnapshot("b", 64), newSnapshot("c", 64, 16)
+		full.Host.Zone, empty.Host.Zone, other.Host.Zone = "west", "east", "east"
+
+		full.Host.VMs[0].Policy.AntiAffinity = group
+		full.Host.VMs[1].Policy.Pin, full.Host.VMs[2].Policy.Pin = planner.PinHere, planner.PinHere
+		addRival(&other.Host)
+
+		steps := computePlan(newInput(full, empty, other)).Steps
+
+		entersZone := slices.ContainsFunc(steps, func(step plannedStep) bool { return step.VM == "a-000" })
+		if entersZone != (where == "nowhere") {
+			t.Errorf("with its rival %s, the VM enters the zone: %v", where, entersZone)
+		}
+	}
+}
+
+// Gossip, and so the layout, shows an uncordon seconds after the reports do.
 func TestFreshStepsGiveWayIfThePlanHasToGrow(t *testing.T) {
 	full := newSnapshot("a", 128, slices.Repeat([]planner.MiB{8}, 12)...)
 	in := newInput(full, newSnapshot("b", 128), newSnapshot("c", 128))

@@ -11,19 +11,16 @@ const maxRepairs = 4
 
 // addRepair adds migrations that restore N+1, if all of them are allowed.
 func (p *computation) addRepair() {
-	check := p.current.loadCheck()
-	if check == nil {
-		return
-	}
-	for _, h := range p.current.hosts {
+	check := p.current.Check
+	for _, h := range p.current.Hosts {
 		if h.Policy.WaivesFailover || h.Host.Draining {
 			return
 		}
 	}
 	isRefused := map[route]bool{}
 	limits := packing.RepairLimits{IsLate: p.isOver, MayMove: func(vm planner.VMID, from, to planner.HostID) bool {
-		source := p.current.hosts[from]
-		return source != nil && p.current.hosts[to] != nil && source.maySend(vm) && !isRefused[route{vm, to}]
+		source := p.current.Hosts[from]
+		return source != nil && p.current.Hosts[to] != nil && maySend(source, vm) && !isRefused[route{vm, to}]
 	}}
 	limits.NoteCutOff = func() { p.isRepairCutOff = true }
 	for range maxRepairs {
@@ -51,7 +48,7 @@ func (p *computation) reviewRepair(relocations []packing.Relocation) (_ plannedC
 }
 
 // maySend reports whether nothing known keeps a VM on the host.
-func (h *plannedHost) maySend(id planner.VMID) bool {
+func maySend(h *packing.PlannedHost, id planner.VMID) bool {
 	for _, answer := range h.State.Answers {
 		if answer.VM == id && !answer.Approve {
 			return false

@@ -26,9 +26,9 @@ type round struct {
 }
 
 func (p *computation) newRound(c plannedCluster, id planner.HostID) *round {
-	h := c.hosts[id]
+	h := c.Hosts[id]
 	r := &round{computation: p, cluster: c}
-	r.Attended = planner.Attended{Now: p.now, Host: h.Host, State: h.State, Policy: h.Policy, Probe: r.probeHosts}
+	r.Attended = planner.Attended{Now: p.now, Host: h.Host, State: h.State, Policy: h.Policy, Probe: r.probeHosts, IsPreview: true}
 	if p.checksEachStep {
 		r.CheckFailover = r.checkFailover
 	}
@@ -36,7 +36,7 @@ func (p *computation) newRound(c plannedCluster, id planner.HostID) *round {
 		r.State.AdvisedVM, r.State.AdvisedHost = "", ""
 	}
 	for _, other := range p.ids {
-		peer := c.hosts[other].digest
+		peer := c.Hosts[other].Digest
 		peer.RTT, peer.RTTKnown = h.RTTs[other]
 		if !p.balances {
 			peer.Use = nil
@@ -51,10 +51,9 @@ func (p *computation) newRound(c plannedCluster, id planner.HostID) *round {
 func (r *round) probeHosts(need planner.Need, ids []planner.HostID) (offers []planner.Offer) {
 	need.CPUModel = ""
 	for _, id := range ids {
-		h := r.cluster.hosts[id]
+		h := r.cluster.Hosts[id]
 		there := need.OnCoresOf(h.Host.CoreSpeed)
-		there.ZoneRefusals = r.cluster.findZoneConflict(&need, h.Host.Zone)
-		there.OffZoneRival = r.cluster.findOffZoneRival(&need, h.Host.Zone)
+		r.cluster.CheckZone(&there, id)
 		if why := r.incompatible[route{need.VM, id}]; why != "" {
 			there.HardwareProblems = []string{why}
 		}
@@ -70,8 +69,8 @@ func (r *round) probeHosts(need planner.Need, ids []planner.HostID) (offers []pl
 
 func (r *round) checkFailover(vms []planner.VMID, to planner.HostID) []planner.Refusal {
 	why := "N+1 cannot be checked"
-	if check := r.cluster.loadCheck(); check != nil && !r.isOver() {
-		why = check.WhyBreaksFailover(vms, r.Host.ID, to)
+	if !r.isOver() {
+		why = r.cluster.Check.WhyBreaksFailover(vms, r.Host.ID, to)
 	}
 	if why == "" {
 		return nil
@@ -82,10 +81,7 @@ func (r *round) checkFailover(vms []planner.VMID, to planner.HostID) []planner.R
 // confirmDestination asks the real destination whether it could run the VMs. If not, it asks all hosts, so that the
 // next search is the last for these VMs.
 func (r *round) confirmDestination(decided *planner.Conclusion) bool {
-	check := r.cluster.loadCheck()
-	if check == nil {
-		return false
-	}
+	check := r.cluster.Check
 	vms := decided.ListVMs()
 	if len(check.ListIncompatible(vms, r.Host.ID, []planner.HostID{decided.Decision.To})) == 0 {
 		return true
@@ -104,7 +100,7 @@ func (r *round) searchStep() (plannedCluster, bool) {
 		decided := r.Choose(rng)
 		if decided.Decision.Action == planner.ActionMove {
 			if r.confirmDestination(&decided) {
-				return r.cluster.withStep(r.now, &decided), true
+				return r.cluster.withStep(&decided), true
 			}
 			continue
 		}
@@ -120,11 +116,11 @@ func (r *round) searchStep() (plannedCluster, bool) {
 
 // reviewStep returns the cluster after a given migration. It reports false if that is not allowed, or not worth its cost.
 func (p *computation) reviewStep(c plannedCluster, m plannedMigration) (plannedCluster, bool) {
-	if c.hosts[m.From] == nil || c.hosts[m.To] == nil || c.hosts[m.From].Frozen != "" || p.isOver() {
+	if c.Hosts[m.From] == nil || c.Hosts[m.To] == nil || c.Hosts[m.From].Frozen != "" || p.isOver() {
 		return c, false
 	}
 	r := p.newRound(c, m.From)
-	if asking := c.hosts[m.ForHost]; asking != nil {
+	if asking := c.Hosts[m.ForHost]; asking != nil {
 		r.Host.UnmetNeeds, _ = asking.AskForCapacity(p.now, m.ForVM, &r.Host, r.Policy) // without the need, the step gains nothing
 	}
 	r.Repair = m.Repair
@@ -132,5 +128,5 @@ func (p *computation) reviewStep(c plannedCluster, m plannedMigration) (plannedC
 	if len(refusals) > 0 || !r.confirmDestination(&decided) {
 		return c, false
 	}
-	return c.withStep(p.now, &decided), true
+	return c.withStep(&decided), true
 }

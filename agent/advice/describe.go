@@ -14,16 +14,17 @@ import (
 	"headroom/internal/names"
 	"headroom/internal/units"
 	"headroom/planner"
+	"headroom/planner/packing"
 	"headroom/planner/risk"
 )
 
-func describePlan(result *computedPlan, replies snapshotReplies) api.ClusterPlan {
-	plan := api.ClusterPlan{At: time.Now().UTC(), Steps: []api.PlanStep{}, Hosts: []api.PlannedHost{}, Missing: replies.ListMissing(),
+func describePlan(result *computedPlan, start *packing.Preview, missing []api.SilentHost) api.ClusterPlan {
+	plan := api.ClusterPlan{At: start.Now.UTC(), Steps: []api.PlanStep{}, Hosts: []api.PlannedHost{}, Missing: missing,
 		LosesFailover: result.WhyLosesFailover, IsTruncated: result.IsTruncated}
 	plan.RestoresFailover = result.RestoresFailover && len(plan.Missing) == 0
 	periods := map[planner.HostID]blocker.QuietPeriods{}
-	for _, s := range replies.ListAnswers() {
-		periods[s.Host.ID] = s.Quiet
+	for id, s := range start.Hosts {
+		periods[id] = s.Quiet
 	}
 	for i := range result.Steps {
 		step := describeStep(&result.Steps[i], result.After)
@@ -32,7 +33,8 @@ func describePlan(result *computedPlan, replies snapshotReplies) api.ClusterPlan
 		plan.Steps = append(plan.Steps, step)
 	}
 	plan.ID = api.PlanID(plan.ListMoves())
-	for _, s := range replies.ListAnswers() {
+	for _, id := range start.IDs {
+		s := &start.Hosts[id].Planning
 		if name := s.Policy.OtherBalancer; name != "" {
 			plan.Note = planner.DescribeOtherBalancer(cluster.CleanText(name, cluster.MaxName))
 		}
@@ -131,7 +133,7 @@ func describeLoad(h *planner.Host) api.PlannedLoad {
 }
 
 // describeObstacle says why a host takes no part in the plan, or is left with a problem; empty: neither is the case.
-func describeObstacle(s *hostSnapshot, last planner.Decision) string {
+func describeObstacle(s *packing.Planning, last planner.Decision) string {
 	switch h := &s.Host; {
 	case s.Frozen != "":
 		return s.Frozen

@@ -23,6 +23,7 @@ func (a *Advisor) ExplainVM(ctx context.Context, vm *planner.VM) *api.PlannedVM 
 		return nil
 	}
 	out := &api.PlannedVM{ID: api.PlanID(plan.Migrations), Summary: "The cluster's plan does not migrate " + vm.Name + "."}
+	out.IsCurrent = plan.Revisions != 0 && plan.Revisions == plan.Present
 	if i < 0 {
 		return out
 	}

@@ -103,7 +103,7 @@ func (a *Advisor) updateFollowed(ctx context.Context, mayBeOutdated bool) knownP
 		f.replannedAt = time.Now()
 	}
 	f.knownPlan, f.triedAt = knownPlan{}, time.Now()
-	if _, err := a.renewPlan(ctx, nil); err == nil { // an agent that nobody asks keeps no weeks
+	if _, _, err := a.renewPlan(ctx, a.opts.Surveyor.TakeSurvey); err == nil { // an agent that nobody asks keeps none
 		f.knownPlan = a.known.findPlan("")
 		f.recalledAt = time.Now()
 	} else if ctx.Err() == nil {

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/capacity"
 	"headroom/agent/cluster"
 	"headroom/planner"
+	"headroom/planner/packing"
 )
 
 const (
@@ -36,8 +37,12 @@ type knownPlan struct {
 	Layout     capacity.Layout `json:"layout"`
 	// IsPartial is true if it is truncated, or leaves out a live host.
 	IsPartial bool `json:"partial,omitempty"`
-	// Why answers recallRequest.WhyOf.
-	Why string `json:"why,omitempty"`
+	// Revisions is the sum of those in its survey.
+	Revisions packing.Revision `json:"revisions,omitempty"`
+	// Why answers recallRequest.WhyOf. Present is then the revision of the host that answers, also if it knows no plan.
+	// askForPlan returns the sum of all.
+	Why     string           `json:"why,omitempty"`
+	Present packing.Revision `json:"present,omitempty"`
 
 	steps []api.PlanStep // nil unless this host has computed it
 	// isOffered is true for the repair of a drain or a placement, which is only found by its ID.
@@ -96,13 +101,16 @@ func (k *knownPlans) findPlan(id string) knownPlan {
 }
 
 func (a *Advisor) answerRecall(_ context.Context, _ planner.HostID, r recallRequest) (knownPlan, error) {
-	return a.known.answerRequest(r), nil
+	return a.answerRequest(r), nil
 }
 
-func (k *knownPlans) answerRequest(r recallRequest) knownPlan {
-	p := k.findPlan(r.ID)
+func (a *Advisor) answerRequest(r recallRequest) knownPlan {
+	p := a.known.findPlan(r.ID)
 	if i := p.findStep(r.WhyOf); i >= 0 && i < len(p.steps) {
 		p.Why = p.steps[i].Why
+	}
+	if r.WhyOf != "" {
+		p.Present = a.opts.Surveyor.ReadRevision()
 	}
 	return p
 }
@@ -118,16 +126,19 @@ func (a *Advisor) recallPlan(ctx context.Context, id string) knownPlan {
 }
 
 func (a *Advisor) askForPlan(ctx context.Context, r recallRequest, timeout time.Duration) knownPlan {
-	newest := a.known.answerRequest(r)
+	newest := a.answerRequest(r)
 	if r.ID != "" && newest.IsKnown {
 		return newest
 	}
 	replies := cluster.CallAll[knownPlan](ctx, a.opts.Mesh, a.opts.Hosts.ListLivePeers(), timeout, methodRecall, r)
+	present := newest.Present
 	for _, p := range replies.ListAnswers() {
+		present += p.Present
 		if p.isValidAnswer(r.ID) && (!newest.IsKnown || p.Age < newest.Age) {
 			newest = p
 		}
 	}
+	newest.Present = present
 	return newest
 }
 

@@ -21,8 +21,8 @@ var (
 	displacedMethod = method[displacedLoad]{"history-displaced", (*Service).answerDisplaced}
 )
 
-// Assess gathers and computes the cluster-wide part of the report, for a period that ends now.
-func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
+// Assess gathers and computes the cluster-wide part of the report, for a period that ends now. plan may be nil.
+func (s *Service) Assess(ctx context.Context, p api.Period, plan *api.ClusterPlan) *api.Assessment {
 	g := newFineGrid(p, coarseStep)
 	var vms []*assessedVM
 	var loads []hostAnswer[assessedHost]
@@ -46,7 +46,9 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 		displaced = nil // a part of the migrations could show any benefit
 	}
 	compareWithoutHeadroom(a, g, hosts, displaced)
-	s.addPlan(ctx, a, g, hosts)
+	if plan != nil {
+		s.addPlan(ctx, a, *plan, g, hosts)
+	}
 	assessVMs(a, vms, p.To)
 	if len(withoutLoad) == 0 {
 		if history, missing := s.GatherLevels(ctx); len(missing) == 0 {
@@ -76,15 +78,7 @@ func (s *Service) chooseIncidentPeriod(p api.Period) api.Period {
 }
 
 // addPlan adds the cluster's plan, and what it would have saved in the period.
-func (s *Service) addPlan(ctx context.Context, a *api.Assessment, g timeGrid, hosts []assessedHost) {
-	if s.opts.ComputePlan == nil {
-		return
-	}
-	plan, err := s.opts.ComputePlan(ctx)
-	if err != nil {
-		a.PlanProblem = err.Error()
-		return
-	}
+func (s *Service) addPlan(ctx context.Context, a *api.Assessment, plan api.ClusterPlan, g timeGrid, hosts []assessedHost) {
 	a.Plan = &plan
 	a.Advice = mergeAdvice(a.Advice, &plan)
 	displaced, missing := s.gatherDisplaced(ctx, g, hosts, findPlannedStays(&plan, g))

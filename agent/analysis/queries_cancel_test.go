@@ -19,7 +19,7 @@ func TestWorkEndsWhenItsCallerLeaves(t *testing.T) {
 	const guests, mostLateReads = 12, 6
 
 	requests := map[string]func(context.Context, *Service, api.Period){
-		"report":    func(ctx context.Context, s *Service, p api.Period) { s.Assess(ctx, p) },
+		"report":    func(ctx context.Context, s *Service, p api.Period) { s.Assess(ctx, p, nil) },
 		"consumers": func(ctx context.Context, s *Service, p api.Period) { s.Consumers(ctx, p) },
 		"levels":    func(ctx context.Context, s *Service, _ api.Period) { s.GatherLevels(ctx) },
 		"incidents": func(ctx context.Context, s *Service, p api.Period) { _, _ = s.Incidents(ctx, "", p) },

@@ -40,6 +40,9 @@ func (s *Service) answerAccounts(ctx context.Context, r request) (list accountLi
 		return r.ForSizing && isLongLived && e.MayHaveData(to.Add(-warmPeriod), to)
 	}
 	entries := slices.DeleteFunc(s.listEntries(), func(e catalogEntry) bool { return !e.MayHaveData(from, to) && !hasPeaks(&e) })
+	if len(r.VMs) > 0 {
+		entries = slices.DeleteFunc(entries, func(e catalogEntry) bool { return !slices.Contains(r.VMs, e.ID) })
+	}
 	sortByWeight(entries, func(e *catalogEntry) float64 { // reading what each has used would take too long
 		if hasPeaks(e) {
 			return max(e.MeanVCPUs(from, to), e.MeanVCPUs(to.Add(-warmPeriod), to))
@@ -93,10 +96,11 @@ func (s *Service) Consumers(ctx context.Context, p api.Period) api.Consumers {
 	return out
 }
 
-// SizeFindings judges the guests' sizes as a report of 30 days does.
-func (s *Service) SizeFindings(ctx context.Context) api.SizeFindings {
+// SizeFindings judges the guests' sizes as a report of 30 days does. With some UUIDs it reads only those guests.
+func (s *Service) SizeFindings(ctx context.Context, only []string) api.SizeFindings {
 	now := s.findPresent()
-	vms, missing := s.gatherVMs(ctx, request{Grid: newFineGrid(api.Period{From: now.Add(-30 * units.Day), To: now}, 0), ForSizing: true})
+	month := newFineGrid(api.Period{From: now.Add(-30 * units.Day), To: now}, 0)
+	vms, missing := s.gatherVMs(ctx, request{Grid: month, ForSizing: true, VMs: only})
 
 	var a api.Assessment
 	assessVMs(&a, vms, now)

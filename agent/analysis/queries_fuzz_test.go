@@ -137,6 +137,6 @@ func FuzzAnswer(f *testing.F) {
 			checkEncodes(t, loads)
 		}
 		checkEncodes(t, s.Consumers(t.Context(), period))
-		checkEncodes(t, s.Assess(t.Context(), period))
+		checkEncodes(t, s.Assess(t.Context(), period, nil))
 	})
 }

@@ -62,8 +62,6 @@ type Options struct {
 	ListOffline func(ctx context.Context, id string) ([]platform.Domain, error)
 	// ListFailures returns the failures of hosts that have hit a guest, or with "" any; nil: none are known.
 	ListFailures func(ctx context.Context, guest string, p api.Period) []api.HostFailure
-	// ComputePlan returns the cluster's plan; nil: the report has none.
-	ComputePlan func(context.Context) (api.ClusterPlan, error)
 	// AdviceExpiry returns for how long advice stands after it was last given.
 	AdviceExpiry func() time.Duration
 }
@@ -198,6 +196,8 @@ type request struct {
 	Incidents []api.Incident `json:"incidents,omitempty"`
 	// ForSizing asks for the peaks of all stored days, too.
 	ForSizing bool `json:"for_sizing,omitempty"`
+	// VMs limits accountsMethod to the guests with these UUIDs.
+	VMs []string `json:"vms,omitempty"`
 	// AllLevels asks levelsMethod for imports and absent hosts too, and lets it leave out unknown hours.
 	AllLevels bool `json:"all_levels,omitempty"`
 	// AllShared asks incidentsMethod for the incidents of shared storage without the VM too: it may have waited elsewhere.

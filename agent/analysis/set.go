@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -14,7 +15,8 @@ type Set struct {
 	Habits  *Habits
 	Far     *vms.FarForecaster
 
-	store Store
+	store   Store
+	changes atomic.Uint64
 }
 
 // OpenSet builds the parts around a forecaster. Nothing runs yet.
@@ -47,7 +49,11 @@ func (s *Set) Relearn(vm string) {
 	s.Far.Relearn(vm)
 	s.Habits.Relearn(vm)
 	s.Queries.imported.forget()
+	s.changes.Add(1)
 }
+
+// CountChanges counts the calls of Relearn.
+func (s *Set) CountChanges() uint64 { return s.changes.Load() }
 
 // LacksHistory reports whether the history of a VM begins within the last hour.
 func (s *Set) LacksHistory(vm string) bool {

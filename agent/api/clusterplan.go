@@ -18,6 +18,8 @@ type ClusterPlan struct {
 	At    time.Time     `json:"at"`
 	Steps []PlanStep    `json:"steps"`
 	Hosts []PlannedHost `json:"hosts"`
+	// AgeS is as in Capacity.
+	AgeS float64 `json:"age_s,omitempty"`
 	// Missing hosts neither send nor receive a VM in the plan.
 	Missing []SilentHost `json:"missing"`
 	// LosesFailover says which failure the cluster would no longer tolerate. Load balancing alone never causes that.

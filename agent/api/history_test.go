@@ -63,7 +63,7 @@ func (f *fakeSource) Loads(context.Context, LoadQuery) (Loads, error) {
 	return Loads{Items: []Load{{Curves: []LoadCurve{curve}, Migrations: []PastMigration{}}}, Missing: []SilentHost{}}, nil
 }
 
-func (f *fakeSource) SizeFindings(context.Context) SizeFindings {
+func (f *fakeSource) SizeFindings(context.Context, []string) SizeFindings {
 	return SizeFindings{Oversized: []OversizedVM{{}}, Growing: []GrowingVM{}, Missing: []SilentHost{}}
 }
 

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -144,16 +142,8 @@ var scenarioRoute = route{
 		{name: "add_vms", schema: "type: integer"},
 		{name: "vm_like"},
 		{name: "growth_percent", schema: "type: number"},
+		spareHostsParameter,
 	},
 	failures: []int{400, 404, 409},
-	handler: answerParsed(useStatus, func(r *http.Request) (Scenario, error) { return ParseScenario(r.URL.Query()) },
-		withContext(StatusService.CapacityIf)),
-}
-
-// CapacityIf is Capacity after a change to the cluster. Nothing is changed.
-func (c *Client) CapacityIf(ctx context.Context, s Scenario) (Capacity, error) {
-	if s.IsZero() {
-		return c.Capacity(ctx)
-	}
-	return askCapacity[Capacity](ctx, c, "/capacity/what-if", s.Query())
+	handler:  answerParsed(useStatus, parseCapacityQuery, withContext(StatusService.Capacity)),
 }

@@ -68,10 +68,9 @@ type StatusService interface {
 	// ReadHost passes a request that only reads on to another host.
 	ReadHost(ctx context.Context, host, target string) (Reply, error)
 
-	// Capacity checks N+1 and the runway. CheckFailover leaves out the spare hosts, and CapacityIf assumes a change.
-	Capacity(ctx context.Context) (Capacity, error)
+	// Capacity checks N+1 and the runway. CheckFailover does that anew, and leaves out the spare hosts.
+	Capacity(ctx context.Context, q CapacityQuery) (Capacity, error)
 	CheckFailover(ctx context.Context) (Capacity, error)
-	CapacityIf(ctx context.Context, s Scenario) (Capacity, error)
 }
 
 // GuestService describes the guests of this host, and changes their rules.
@@ -203,7 +202,7 @@ type HistoryService interface {
 	Diagnose(ctx context.Context, vm string, p Period) (Diagnosis, error)
 	Incidents(ctx context.Context, vm string, p Period) (IncidentList, error)
 	Loads(ctx context.Context, q LoadQuery) (Loads, error)
-	SizeFindings(ctx context.Context) SizeFindings
+	SizeFindings(ctx context.Context, vms []string) SizeFindings
 }
 
 // InventoryService knows which hosts belong to the cluster.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"net/url"
 )
 
 // A suggested size is the peak use times SizeMargin, and at least MinSuggestedVCPUs and MinSuggestedMiB.
@@ -31,12 +32,13 @@ type SizeFindings struct {
 var sizeRoutes = []route{{
 	pattern: "GET /history/sizes", access: forReaders,
 	id: "sizeFindings", summary: "The oversized, undersized, idle and growing guests, without the cost of a whole report",
+	parameters: []parameter{{name: "vm", description: "the UUID of a guest to which the answer may be limited; can be repeated"}},
 	handler: answerRequest(useHistory, func(s HistoryService, r *http.Request) (SizeFindings, error) {
-		return s.SizeFindings(r.Context()), nil
+		return s.SizeFindings(r.Context(), r.URL.Query()["vm"]), nil
 	}),
 }}
 
-// SizeFindings returns the guests whose size needs attention.
-func (c *Client) SizeFindings(ctx context.Context) (SizeFindings, error) {
-	return get[SizeFindings](ctx, c, "/history/sizes", nil)
+// SizeFindings returns the guests whose size needs attention. With some UUIDs, the others may be left out.
+func (c *Client) SizeFindings(ctx context.Context, vms []string) (SizeFindings, error) {
+	return get[SizeFindings](ctx, c, "/history/sizes", url.Values{"vm": vms})
 }

@@ -21,62 +21,7 @@ const (
 	exampleTime  = time.Hour
 	// exampleHosts are drawn at random and asked for examples.
 	exampleHosts = 8
-	// keepFactor says how long an answer about the capacity is kept: that many times as long as it
-	// took. So users who may only look cannot keep the cluster busy.
-	keepFactor = 4
 )
-
-// keptCapacity is an answer that is reused for a while.
-type keptCapacity struct {
-	answer api.Capacity
-	until  time.Time
-}
-
-// Capacity says whether the cluster's VMs fit without one of its hosts or zones.
-func (s *FailoverChecker) Capacity(ctx context.Context) (api.Capacity, error) {
-	return s.reuseOrCheck(ctx, withSpareHosts)
-}
-
-// CheckFailover is Capacity without the spare hosts.
-func (s *FailoverChecker) CheckFailover(ctx context.Context) (api.Capacity, error) {
-	return s.reuseOrCheck(ctx, withoutSpareHosts)
-}
-
-func (s *FailoverChecker) reuseOrCheck(ctx context.Context, scope queryScope) (api.Capacity, error) {
-	done, err := s.checking.Acquire(ctx)
-	if err != nil {
-		return api.Capacity{}, err
-	}
-
-	began, kept := time.Now(), &s.kept[scope]
-	if began.Before(kept.until) {
-		defer done()
-		return kept.answer, nil
-	}
-
-	out, err := s.checkCapacity(ctx, api.Scenario{}, s.opts.GatherLevels, scope)
-	if ctx.Err() != nil { // the answer is incomplete, and the next caller waits as after CapacityIf
-		time.AfterFunc(time.Since(began), done)
-		return api.Capacity{}, ctx.Err()
-	}
-
-	defer done()
-	if err == nil {
-		*kept = keptCapacity{out, time.Now().Add(keepFactor * time.Since(began))}
-	}
-	return out, err
-}
-
-// CapacityIf is Capacity after a change to the cluster, which must be normalized.
-func (s *FailoverChecker) CapacityIf(ctx context.Context, asked api.Scenario) (api.Capacity, error) {
-	done, err := s.checking.Acquire(ctx)
-	if err != nil {
-		return api.Capacity{}, err
-	}
-	began := time.Now()
-	defer func() { time.AfterFunc(time.Since(began), done) }() // readers can keep the cluster busy only half of the time
-	return s.checkCapacity(ctx, asked, s.opts.GatherLevels, withSpareHosts)
-}
 
 func describeCapacity(g *Reports, losses *packing.Losses, unplaced []packing.Move) api.Capacity {
 	out := api.Capacity{At: g.findPresent().UTC(), Hosts: newLosses(g, losses.Hosts), Zones: newLosses(g, losses.Zones), More: []api.MoreVMs{},
@@ -204,12 +149,37 @@ func (s *FailoverChecker) findExamples(ctx context.Context, maxAge time.Duration
 	return found, nil
 }
 
+// countedSlots are this host's part of a survey, which it counts without asking the others.
+type countedSlots struct {
+	slots []planner.Slot
+	basis slotBasis
+}
+
+type slotBasis struct {
+	examples *datedExamples
+	revision packing.Revision
+	step     time.Time
+}
+
 // CountSlots returns this host's slots by what the cluster's VMs really use; nil: that is not known.
-func (s *FailoverChecker) CountSlots(p planner.Policy) []planner.Slot {
-	known := s.examples.Load()
-	report, err := s.surveyor.describeSelf()
-	if known == nil || err != nil {
+func (s *FailoverChecker) CountSlots() []planner.Slot {
+	examples := s.examples.Load()
+	if examples == nil {
 		return nil
 	}
-	return packing.CountSlots(report, known.Examples, p, time.Now())
+
+	basis := slotBasis{examples: examples, revision: s.surveyor.ReadRevision(), step: findStep(time.Now())}
+	if counted := s.slots.Load(); counted != nil && counted.basis == basis {
+		return counted.slots
+	}
+
+	report, err := s.surveyor.describeSelf()
+	if err != nil {
+		return nil
+	}
+
+	slots := packing.CountSlots(report, examples.Examples, s.opts.View.Policy(), time.Now())
+	s.slots.Store(&countedSlots{slots: slots, basis: basis})
+
+	return slots
 }

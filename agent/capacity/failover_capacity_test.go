@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/capacity/capacitytest"
 	"headroom/planner"
 )
@@ -16,7 +17,7 @@ func TestUnreachableHostIsNoCapacity(t *testing.T) {
 		hv := capacitytest.Start(t, []planner.VM{capacitytest.NewVM("db", 40)}, []planner.VM{capacitytest.NewVM("mail", 40)}, nil)
 		for _, isDown := range []bool{false, true} {
 			hv[2].Mesh.SetCutOff(isDown)
-			answer, err := hv[0].Capacity(t.Context())
+			answer, err := hv[0].Capacity(t.Context(), api.CapacityQuery{})
 			if err != nil || answer.Hosts[0].Fits == isDown {
 				t.Errorf("hv3 is down: %t; answer %+v, error %v", isDown, answer, err)
 			}

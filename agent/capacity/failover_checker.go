@@ -22,6 +22,7 @@ type FailoverChecker struct {
 	began    time.Time
 
 	examples atomic.Pointer[datedExamples]
+	slots    atomic.Pointer[countedSlots]
 	ownLoss  atomic.Pointer[ownLoss] // nil: not known
 	runway   atomic.Pointer[api.Runway]
 	// unknownRunways counts the latest results that were all unknown.
@@ -31,8 +32,6 @@ type FailoverChecker struct {
 	missing        missingReports
 
 	checking work.Semaphore
-	// kept has the last answer of each scope, and is guarded by checking.
-	kept [queryScopes]keptCapacity
 }
 
 func newFailoverChecker(o Options, surveyor *Surveyor) *FailoverChecker {

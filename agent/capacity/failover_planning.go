@@ -206,14 +206,15 @@ func (s *FailoverChecker) findWatchedRunway(ctx context.Context) *api.Runway {
 		return nil
 	}
 
-	done, err := s.checking.Acquire(ctx)
-	if err != nil {
-		return nil
+	takeSurvey := func(ctx context.Context, detail Detail) (*Survey, error) {
+		survey, err := s.surveyor.TakeSurvey(ctx, detail) // an agent that nobody asks keeps none
+		if err == nil {
+			survey.KeepAnswer(levelsKey{}, levels{history, missing})
+		}
+		return survey, err
 	}
-	defer done()
 
-	reuseLevels := func(context.Context) (trend.History, []api.SilentHost) { return history, missing }
-	capacity, _ := s.checkCapacity(ctx, api.Scenario{}, reuseLevels, withoutSpareHosts) // after an error it has no runway
+	capacity, _ := s.checkCapacity(ctx, api.CapacityQuery{SpareHosts: api.SpareHostsNever}, takeSurvey) // after an error it has no runway
 	return capacity.Runway
 }
 

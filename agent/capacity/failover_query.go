@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,17 +25,11 @@ const (
 	answerTime = 55 * time.Second
 )
 
-// queryScope says whether an answer includes the spare hosts, which take most of its time in a large cluster.
-type queryScope int
-
-const (
-	withSpareHosts queryScope = iota
-	withoutSpareHosts
-	queryScopes
-)
+var errAnswerIsLate = errors.New("the time for the answer is up")
 
 // capacityQuery is the work on one api.Capacity.
 type capacityQuery struct {
+	survey   *Survey
 	reports  Reports
 	comparer *Comparer
 	present  *packing.Cluster
@@ -47,6 +42,11 @@ type capacityQuery struct {
 	repair         []packing.Relocation
 	history        trend.History
 	withoutHistory []api.SilentHost
+	lacksStorage   bool
+
+	// answer lacks the spare hosts. losses is nil if N+1 has reached its time limit.
+	answer api.Capacity
+	losses *packing.Losses
 }
 
 // askUntil returns the cluster for one part of the answer. It asks its hosts until ctx ends.
@@ -54,46 +54,29 @@ func (q *capacityQuery) askUntil(ctx context.Context) packing.Changed {
 	return q.cluster.WithComparerOf(q.comparer.NewCluster(ctx))
 }
 
-func (s *FailoverChecker) checkCapacity(ctx context.Context, asked api.Scenario, gatherLevels LevelSource, scope queryScope) (api.Capacity, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-
-	reports, err := s.surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), packing.Query{Profiles: true, Devices: true})
-	if err != nil {
-		return api.Capacity{}, err
-	}
-
-	out, err := s.judgeReports(ctx, reports, asked, gatherLevels, scope)
-	if remedy := out.Remedy; remedy != nil && asked.IsZero() {
-		remedy.Commands = listMigrateCommands(remedy.Migrations)
-	}
-	return out, err
-}
-
-func (s *FailoverChecker) judgeReports(ctx context.Context, reports Reports, asked api.Scenario, gatherLevels LevelSource,
-	scope queryScope) (api.Capacity, error) {
+func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, asked api.Scenario) (*capacityQuery, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	forLosses, cancelLosses := context.WithTimeout(ctx, lossesTime)
 	defer cancelLosses()
 
-	q := &capacityQuery{reports: reports, comparer: s.surveyor.NewCachingComparer(&reports)}
+	reports := survey.ListReports()
+	q := &capacityQuery{survey: survey, reports: reports, comparer: s.surveyor.NewCachingComparer(&reports)}
 	q.present = q.comparer.NewCluster(forLosses)
 	if err := q.applyScenario(&asked); err != nil {
-		return api.Capacity{}, err
+		return nil, err
 	}
 
 	out, losses := q.checkLosses()
+	out.At = survey.At().UTC()
 	if !asked.IsZero() {
 		out.Scenario = &asked
 	}
 	remaining := Reports{Received: listRemaining(reports.Received, q.scenario)}
 	out.Storage, out.Notes = s.surveyor.gatherStorage(ctx, &remaining)
+	q.lacksStorage = len(out.Notes) > 0
 	addQuorum(&out, reports.Received, q.scenario)
 	q.addRecovery(&out)
-	if s.opts.ListFailures != nil && asked.IsZero() {
-		out.Failures = s.opts.ListFailures(forLosses, reports)
-	}
 	if losses != nil {
 		q.addFates(ctx, &out)
 	} else {
@@ -102,24 +85,20 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, reports Reports, ask
 
 	if len(out.Silent) == 0 && ctx.Err() == nil {
 		out.Remedy = q.findRemedy(ctx, &out)
-		if gatherLevels != nil {
-			q.history, q.withoutHistory = gatherLevels(ctx)
-		}
+		levels := s.gatherLevels(ctx, survey)
+		q.history, q.withoutHistory = levels.history, levels.missing
 	}
 	out.Runway = s.computeRunway(ctx, q, &out)
 
-	isComplete := len(out.Silent)+len(out.Unplaced) == 0
-	if isComplete {
+	if len(out.Silent)+len(out.Unplaced) == 0 {
 		out.Peaks = q.listPeaks()
 		out.Comeback = q.describeComeback()
-	}
-	if isComplete && scope == withSpareHosts && !q.changesVoters() {
-		out.Surplus = q.findSurplus(ctx, losses, s.opts.Hosts.ListSleepingNames())
 	}
 
 	sleepNotes := s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1")
 	out.Notes = slices.Concat(q.comparer.ListNotes(), sleepNotes, out.Notes, explainReservations(remaining.Received))
-	return out, nil
+	q.answer, q.losses = out, losses
+	return q, nil
 }
 
 // applyScenario sets the cluster that the answer is about, and completes the description of the scenario.
@@ -143,6 +122,10 @@ func (q *capacityQuery) applyScenario(asked *api.Scenario) (err error) {
 	q.addedCores = max(0, after.CPU-before.CPU)
 	q.addedShare = float64(q.addedCores / max(leastCores, before.CPU))
 	return nil
+}
+
+func (q *capacityQuery) mayHaveSpareHosts() bool {
+	return len(q.answer.Silent)+len(q.answer.Unplaced) == 0 && !q.changesVoters()
 }
 
 // changesVoters reports whether the scenario outdates what the hosts have said about the voters that may be off.
@@ -196,14 +179,14 @@ func dropUnproven(c *api.Capacity) {
 }
 
 // findSurplus returns the hosts that could be off. Without losses they are unknown.
-func (q *capacityQuery) findSurplus(ctx context.Context, losses *packing.Losses, asleep []string) *api.Surplus {
+func (q *capacityQuery) findSurplus(ctx context.Context, asleep []string) *api.Surplus {
 	unknown := &api.Surplus{Always: []string{}, Daily: []string{}, Asleep: asleep, HasTimedOut: true}
-	if losses == nil {
+	if q.losses == nil {
 		return unknown
 	}
 	ctx, cancel := context.WithTimeout(ctx, surplusTime)
 	defer cancel()
-	found, hasTimedOut := q.askUntil(ctx).FindSurplusUntil(losses, q.history.FindHourlyPeaks(q.addedCores), func() bool { return ctx.Err() != nil })
+	found, hasTimedOut := q.askUntil(ctx).FindSurplusUntil(q.losses, q.history.FindHourlyPeaks(q.addedCores), func() bool { return ctx.Err() != nil })
 	if hasTimedOut {
 		return unknown
 	}

@@ -38,7 +38,7 @@ func startStallingHosts(t *testing.T, method string) *capacitytest.Host {
 func TestNPlus1IsUnknownAfterItsTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, began := startStallingHosts(t, "sheet"), time.Now()
-		got, err := h.Capacity(t.Context())
+		got, err := h.Capacity(t.Context(), api.CapacityQuery{})
 		if err != nil || time.Since(began) >= time.Minute || got.Fits || !strings.HasPrefix(got.Summary(), "N+1 unknown") {
 			t.Fatalf("after %v: %s; error %v", time.Since(began), got.Summary(), err)
 		}
@@ -60,7 +60,7 @@ func TestNPlus1IsUnknownAfterItsTimeLimit(t *testing.T) {
 func TestSlowSearchForSpareHostsLeavesTheRestKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, began := startStallingHosts(t, "storage"), time.Now()
-		got, err := h.Capacity(t.Context())
+		got, err := h.Capacity(t.Context(), api.CapacityQuery{})
 		// The growth that fits waits 15 seconds for the same hosts, and is then left out.
 		if err != nil || !got.Fits || got.Runway.TimedOut != "" || got.Runway.Margin != nil || time.Since(began) != 25*time.Second {
 			t.Fatalf("after %v: %+v, %+v; error %v", time.Since(began), got.Runway, got, err)
@@ -79,8 +79,8 @@ func TestFailoverCheckDoesNotWaitForSpareHosts(t *testing.T) {
 			t.Errorf("after %v: %+v; error %v", time.Since(began), got, err)
 		}
 
-		again, err := h.CheckFailover(t.Context())
-		if err != nil || !again.At.Equal(got.At) || time.Since(began) != 15*time.Second {
+		again, err := h.Capacity(t.Context(), api.CapacityQuery{SpareHosts: api.SpareHostsNever})
+		if err != nil || !again.At.Equal(got.At) || time.Since(began) != 20*time.Second {
 			t.Errorf("the next answer is from %v, after %v; error %v", again.At, time.Since(began), err)
 		}
 	})
@@ -93,12 +93,12 @@ func TestCapacityEndsWhenItsCallerLeaves(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 
-		if _, err := h.Capacity(ctx); err == nil || time.Since(began) != time.Second {
+		if _, err := h.Capacity(ctx, api.CapacityQuery{}); err == nil || time.Since(began) != time.Second {
 			t.Errorf("it has ended after %v with the error %v", time.Since(began), err)
 		}
 
-		if got, err := h.Capacity(t.Context()); err != nil || got.At.Sub(began) < 2*time.Second {
-			t.Errorf("the next caller gets the abandoned answer of %v, or the error %v", got.At, err)
+		if got, err := h.Capacity(t.Context(), api.CapacityQuery{}); err != nil || time.Since(began) < 25*time.Second {
+			t.Errorf("the next caller gets the abandoned answer %+v, or the error %v", got, err)
 		}
 	})
 }

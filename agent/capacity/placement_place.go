@@ -185,7 +185,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 // closeUnreachableZones keeps a VM out of the zones in which a silent host may have its rival.
 func (p *placing) closeUnreachableZones(need *planner.Need) {
 	for _, report := range p.Received {
-		if mate := p.UnreachableInZone[strings.ToLower(report.Zone)]; mate != "" && len(planner.ZoneGroups(need.AntiAffinity)) > 0 {
+		if mate := p.UnreachableInZone[strings.ToLower(report.Zone)]; mate != "" && planner.NewZoneRule(need.VM, need.AntiAffinity).Applies("", report.Zone) {
 			p.problems[report.ID] = "must not share a zone with some VMs, and " + mate + " of this zone does not say whether it has one"
 		}
 	}

@@ -19,6 +19,8 @@ type Options struct {
 	Audit records.Audit
 	// Own makes the capacity report of this host.
 	Own Reporter
+	// ReadConditions returns those of this moment.
+	ReadConditions func() Conditions
 	// Clock is that by which reservations expire; nil: one that knows of no earlier jump.
 	Clock *history.Clock
 
@@ -63,6 +65,8 @@ func Open(o Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	surveyor.listHolds = reservations.ListHolds
 
 	return &Service{
 		Placer: &Placer{

@@ -37,6 +37,7 @@ type compareAnswer struct {
 	IsStart   bool     `json:"is_start,omitempty"`
 
 	hasExpired bool // the caller had no time left
+	hasFailed  bool // the host has not answered
 }
 
 // compareConcurrently checks some VMs as the answer to a probe would, but for room, load and the VMs that run here.
@@ -119,7 +120,7 @@ func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, req
 }
 
 func newFailedComparison(err error) compareAnswer {
-	return compareAnswer{Problem: "has not compared the VM's processor and disks: " + err.Error()}
+	return compareAnswer{Problem: "has not compared the VM's processor and disks: " + err.Error(), hasFailed: true}
 }
 
 // Source is what this host knows about the migrations of its own VMs.
@@ -142,6 +143,7 @@ type Comparer struct {
 	cached     map[comparison]string
 	starts     map[startKey]map[planner.HostID]ha.Refusal
 	hasExpired bool
+	hasFailed  bool
 }
 
 // comparison identifies a packing.Question.
@@ -177,6 +179,9 @@ func (s *Surveyor) NewCachingComparer(g *Reports) *Comparer {
 // HasExpired reports whether a VM was kept from a host only because there was no time left to ask. A packing that leaves
 // VMs out then proves nothing.
 func (c *Comparer) HasExpired() bool { return c.hasExpired }
+
+// HasFailed reports whether a host has not answered although there was time. It is worth asking again.
+func (c *Comparer) HasFailed() bool { return c.hasFailed }
 
 // NewCluster returns the cluster of the sheets, which asks its hosts until ctx ends.
 func (c *Comparer) NewCluster(ctx context.Context) *packing.Cluster { return c.newClusterFor(ctx, nil) }
@@ -236,6 +241,7 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []packing.Questio
 		why := answer.Problem
 		out[places[k]] = why
 		c.hasExpired = c.hasExpired || answer.hasExpired
+		c.noteFailure(answer)
 		if c.cached != nil && !answer.hasExpired {
 			c.cached[identifyQuestion(questions[places[k]])] = why
 		}
@@ -245,6 +251,10 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []packing.Questio
 		}
 	}
 	return out
+}
+
+func (c *Comparer) noteFailure(answer compareAnswer) {
+	c.hasFailed = c.hasFailed || answer.hasFailed && !answer.hasExpired
 }
 
 func (c *Comparer) noteSkipped(host planner.HostID, warnings []string) {

@@ -3,7 +3,6 @@ package capacity
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/cluster"
-	"headroom/mesh"
 	"headroom/planner/packing"
 )
 
@@ -20,33 +18,6 @@ const (
 	gatherTime  = 8 * time.Second
 	gatherBytes = 256 << 20
 )
-
-type reportRequest struct {
-	packing.Query
-	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
-
-	acceptsOwnDegraded bool
-	reusesProfiles     bool
-}
-
-func (s *Surveyor) answerReport(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
-	var q reportRequest
-	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("decode the request: %w", err)
-	}
-	report, err := s.buildOwnReport(q)
-	if err != nil {
-		return nil, err
-	}
-	return report.EncodePage(q.Query)
-}
-
-func (s *Surveyor) buildOwnReport(q reportRequest) (*packing.HostReport, error) {
-	if q.AcceptsDegraded || q.acceptsOwnDegraded {
-		return s.opts.Own.BuildDegradedReport()
-	}
-	return s.describeSelf()
-}
 
 // Reports has the capacity reports of the hosts that have answered.
 type Reports struct {
@@ -85,11 +56,19 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []cluster.Host, q re
 	defer done()
 	budget := &cluster.Budget{MaxBytes: gatherBytes}
 	ask := func(ctx context.Context, h cluster.Host) (*packing.HostReport, error) {
-		return s.askReport(ctx, h, q, budget)
+		if h.IsSelf {
+			return s.buildOwnReport(q)
+		}
+		return s.readReport(ctx, h, q, budget)
 	}
 	replies := cluster.AskAll(ctx, append(slices.Clip(peers), s.opts.Hosts.Self()), gatherTime, ask)
-	out := Reports{Received: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{},
-		speed: s.opts.View.Host().CoreSpeed}
+	out := newReports(replies, s.opts.View.Host().CoreSpeed)
+	s.opts.Hosts.Remember(out.Received)
+	return out, nil
+}
+
+func newReports(replies cluster.Replies[*packing.HostReport], speed float64) Reports {
+	out := Reports{Received: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: speed}
 	for _, r := range replies {
 		if r.Missing == nil || r.Host.IsSelf {
 			continue
@@ -99,30 +78,7 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []cluster.Host, q re
 			out.UnreachableInZone[strings.ToLower(r.Host.Zone)] = r.Host.Name
 		}
 	}
-	s.opts.Hosts.Remember(out.Received)
-	return out, nil
-}
-
-func (s *Surveyor) askReport(ctx context.Context, h cluster.Host, request reportRequest, budget *cluster.Budget) (*packing.HostReport, error) {
-	switch {
-	case h.IsSelf:
-		return s.buildOwnReport(request)
-	case request.reusesProfiles:
-		return s.askChanges(ctx, h, request, budget)
-	}
-	return s.askPeer(ctx, h, request, budget)
-}
-
-func (s *Surveyor) askPeer(ctx context.Context, h cluster.Host, request reportRequest, budget *cluster.Budget) (*packing.HostReport, error) {
-	report, err := packing.ReadHostReport(request.Query, func(q packing.Query) ([]byte, error) {
-		request.Query = q
-		return cluster.CallWithin(ctx, budget, s.opts.Mesh, h.ID, methodReport, request)
-	})
-	if err != nil {
-		return nil, err
-	}
-	report.ID, report.Name, report.Zone = h.ID, h.Name, h.Zone
-	return report, nil
+	return out
 }
 
 // NewCluster returns the cluster of some reports. It takes each host to have the processor and the disks of each VM.

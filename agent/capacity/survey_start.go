@@ -58,6 +58,7 @@ func (c *Comparer) checkStarts(ctx context.Context, vms []*packing.VM) []map[pla
 	}
 
 	for k, answer := range c.s.askCompare(ctx, targets, requests) {
+		c.noteFailure(answer)
 		results[k][targets[k]] = ha.Refusal{Text: answer.Problem, IsUnchecked: !answer.IsStart}
 	}
 	return out

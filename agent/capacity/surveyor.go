@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/cluster"
@@ -12,9 +13,10 @@ import (
 const CompareTime = 40 * time.Second
 
 const (
-	methodReport  = "sheet"   // reportRequest -> a page of a packing.HostReport
-	methodCompare = "compare" // []compareRequest -> []compareAnswer
-	methodStorage = "storage" // nothing -> []api.StoragePool
+	methodReport   = "sheet"          // reportRequest -> a page of a packing.HostReport
+	methodPlanning = "sheet-planning" // the same with Query.Planning, and compressed
+	methodCompare  = "compare"        // []compareRequest -> []compareAnswer
+	methodStorage  = "storage"        // nothing -> []api.StoragePool
 
 	maxSurveys = 4 // at a time
 	maxNotes   = 8
@@ -32,7 +34,11 @@ type Reporter interface {
 type Surveyor struct {
 	opts   Options
 	asking work.Semaphore
-	recent recentReports
+	// listHolds is that of the host's Reservations.
+	listHolds func() []packing.Reservation
+
+	survey atomic.Pointer[Survey] // nil: nobody has asked in this step
+	paged  atomic.Pointer[pagedReport]
 }
 
 func newSurveyor(o Options) *Surveyor {
@@ -43,6 +49,7 @@ func newSurveyor(o Options) *Surveyor {
 func (s *Surveyor) Serve() {
 	if s.opts.Mesh != nil {
 		s.opts.Mesh.Handle(methodReport, s.answerReport)
+		s.compressPages().Handle(methodPlanning, s.answerReport)
 	}
 	cluster.Handle(s.opts.Mesh, methodCompare, s.answerCompare)
 	cluster.Handle(s.opts.Mesh, methodStorage, s.answerStorage)

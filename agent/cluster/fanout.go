@@ -62,7 +62,7 @@ func AskAll[Answer any](ctx context.Context, targets []Host, timeout time.Durati
 		}
 		calls.Go(func() error {
 			if answer, err := ask(ctx, h); err != nil {
-				reply.Missing = explainFailure(err)
+				reply.Missing = ExplainFailure(err)
 			} else {
 				reply.Answer = answer
 			}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,7 +16,11 @@ import (
 const maxDecompressed = 8 << 20
 
 // Compressed is a Transport whose answers travel compressed, so that long ones fit into a message.
-type Compressed struct{ Transport Transport }
+type Compressed struct {
+	Transport Transport
+	// Level is that of gzip; 0: its default.
+	Level int
+}
 
 // Handle registers a handler whose answers are compressed.
 func (c Compressed) Handle(method string, fn mesh.Handler) {
@@ -25,7 +30,10 @@ func (c Compressed) Handle(method string, fn mesh.Handler) {
 			return nil, err
 		}
 		var compressed bytes.Buffer
-		writer := gzip.NewWriter(&compressed)
+		writer, err := gzip.NewWriterLevel(&compressed, cmp.Or(c.Level, gzip.DefaultCompression))
+		if err != nil {
+			return nil, err
+		}
 		_, _ = writer.Write(answer) // Close reports its error
 		err = writer.Close()
 		return compressed.Bytes(), err

@@ -20,7 +20,7 @@ func (l *loopback) Call(ctx context.Context, to mesh.HostID, _ string, body []by
 func echo(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) { return body, nil }
 
 func FuzzCompressedCall(f *testing.F) {
-	honest, arbitrary := Compressed{&loopback{}}, Compressed{&loopback{echo}}
+	honest, arbitrary := Compressed{Transport: &loopback{}}, Compressed{Transport: &loopback{echo}}
 	honest.Handle("echo", echo)
 	packed, err := honest.Transport.Call(f.Context(), "", "echo", []byte(`{"entries":[]}`))
 	if err != nil {
@@ -38,7 +38,7 @@ func FuzzCompressedCall(f *testing.F) {
 }
 
 func TestOversizedAnswerIsRefused(t *testing.T) {
-	transport := Compressed{&loopback{}}
+	transport := Compressed{Transport: &loopback{}}
 	transport.Handle("echo", echo)
 	if got, err := transport.Call(t.Context(), "", "echo", make([]byte, maxDecompressed+1)); err == nil {
 		t.Errorf("it is cut to %d bytes", len(got))

@@ -42,8 +42,8 @@ func ExplainAbsence(h Host) *MissingError {
 	return &MissingError{Reason: api.MissingUnreachable, text: "it is unreachable (its agent is stopped)" + consequence}
 }
 
-// explainFailure classifies the error of a request.
-func explainFailure(err error) *MissingError {
+// ExplainFailure classifies the error of a request.
+func ExplainFailure(err error) *MissingError {
 	missing := &MissingError{Reason: api.MissingRefused, text: err.Error(), cause: err}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):

@@ -76,5 +76,6 @@ func (b *ReportBuilder) BuildDegradedReport() (*packing.HostReport, error) {
 	report.Machine = b.DescribeMachine()
 	b.Drainer.addToReport(report)
 	report.Closed = "missing data: " + h.Missing[0]
+	report.IsDegraded = true
 	return report, nil
 }

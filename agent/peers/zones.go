@@ -89,10 +89,11 @@ func (z *zoneClaims) list() (out []planner.Need) {
 
 // entersZone says whether the move of a VM to this host has to be checked against the other hosts of its zone.
 func (c *Cluster) entersZone(need *planner.Need) bool {
-	if c.opts.Zone == "" || need.Forced || len(planner.ZoneGroups(need.AntiAffinity)) == 0 {
+	rule := planner.NewZoneRule(need.VM, need.AntiAffinity)
+	if need.Forced || len(rule.Groups) == 0 {
 		return false
 	}
-	return !c.sharesZone(cluster.Select(c.ListHosts(), need.From)[0])
+	return rule.Applies(cluster.Select(c.ListHosts(), need.From)[0].Zone, c.opts.Zone)
 }
 
 func (c *Cluster) sharesZone(h cluster.Host) bool { return strings.EqualFold(h.Zone, c.opts.Zone) }
@@ -104,9 +105,9 @@ func (c *Cluster) hasClaim(need *planner.Need) bool {
 
 // checkZone returns what the other hosts of this zone have against a VM that enters it, and its Need.OffZoneRival.
 func (c *Cluster) checkZone(ctx context.Context, need *planner.Need) (out []planner.Refusal, offRival string) {
-	rivals, offRival := c.askZone(ctx, zoneQuestion{need.VM, planner.ZoneGroups(need.AntiAffinity), need.UsualHours})
+	rivals, offRival := c.askZone(ctx, zoneQuestion{need.VM, planner.NewZoneRule(need.VM, need.AntiAffinity).Groups, need.UsualHours})
 	for _, r := range rivals {
-		refusal := planner.Refusal{Kind: planner.RefuseAntiAffinity, Text: fmt.Sprintf("must not share a zone with %s, which runs on %s", r.Name, r.host)}
+		refusal := planner.RefuseZone(r.Name, r.host)
 		switch {
 		case r.err != nil:
 			refusal = planner.Refusal{Kind: planner.RefuseUnhealthy,
@@ -122,11 +123,12 @@ func (c *Cluster) checkZone(ctx context.Context, need *planner.Need) (out []plan
 // FindZoneRival names a VM on another host of this zone because of which one of this host has to leave the zone;
 // empty: there is none. Of two that may move, it is for the one with the greater ID to leave.
 func (c *Cluster) FindZoneRival(ctx context.Context, vm *planner.VM) string {
-	if c.opts.Zone == "" || len(planner.ZoneGroups(vm.Policy.AntiAffinity)) == 0 {
+	rule := planner.NewZoneRule(vm.ID, vm.Policy.AntiAffinity)
+	if !rule.Applies("", c.opts.Zone) {
 		return ""
 	}
 	isGuest := vm.IsForcedGuest(c.opts.ID)
-	rivals, _ := c.askZone(ctx, zoneQuestion{VM: vm.ID, Groups: planner.ZoneGroups(vm.Policy.AntiAffinity)})
+	rivals, _ := c.askZone(ctx, zoneQuestion{VM: vm.ID, Groups: rule.Groups})
 	for _, r := range rivals {
 		if r.err == nil && !r.IsClaim && (isGuest || !r.IsGuest && (r.Stays || r.VM < vm.ID)) {
 			return r.Name + " on " + r.host
@@ -162,22 +164,18 @@ func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]b
 		return nil, fmt.Errorf("missing data: %s", h.Missing[0])
 	}
 	q.Groups = q.Groups[:min(len(q.Groups), maxHostProbes)]
-	for i := range h.VMs {
-		if vm := &h.VMs[i]; vm.ID != q.VM && planner.SharesZoneGroup(vm.Policy.AntiAffinity, q.Groups) {
-			return json.Marshal(zoneConflict{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.FindBlockers(blocker.Optional)) > 0,
-				IsGuest: vm.IsForcedGuest(h.ID)})
+	rule := planner.ZoneRule{VM: q.VM, Groups: q.Groups}
+	if rival, isFound := rule.FindRival(&h); isFound {
+		conflict := zoneConflict{VM: rival.ID, Name: rival.Name, IsGuest: true}
+		if vm := rival.Running; vm != nil {
+			conflict.Stays = vm.Policy.Pin != "" || len(vm.FindBlockers(blocker.Optional)) > 0
+			conflict.IsGuest = vm.IsForcedGuest(h.ID)
 		}
+		return json.Marshal(conflict)
 	}
-	coming := slices.Clone(h.Held)
-	for _, l := range h.Leases {
-		coming = append(coming, l.Need)
-	}
-	for _, in := range h.Incoming {
-		coming = append(coming, in.Need)
-	}
-	for i, n := range slices.Concat(coming, claims) {
-		if n.VM != q.VM && planner.SharesZoneGroup(n.AntiAffinity, q.Groups) {
-			return json.Marshal(zoneConflict{VM: n.VM, Name: n.Name, IsClaim: i >= len(coming), IsGuest: true})
+	for _, n := range claims {
+		if rule.Excludes(n.VM, n.AntiAffinity) {
+			return json.Marshal(zoneConflict{VM: n.VM, Name: n.Name, IsClaim: true, IsGuest: true})
 		}
 	}
 

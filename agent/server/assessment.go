@@ -53,7 +53,7 @@ func Assess(
 	}
 
 	r.NoteProgress("Checking N+1 and the runway")
-	if s.cautious, err = s.agents[0].opts.Failover.TakeSurvey(ctx); err != nil {
+	if s.cautious, err = s.agents[0].opts.Surveyor.TakeSurvey(ctx, capacity.ForCapacity); err != nil {
 		return out, err
 	}
 
@@ -84,7 +84,8 @@ func (s *assessment) buildReport(ctx context.Context, back time.Duration) api.Cl
 	now := time.Now().UTC()
 	back = min(back, max(time.Hour, now.Sub(s.recorded.DetailedSince)))
 	out := api.ClusterReport{At: now, From: now.Add(-back), Name: s.recorded.Name}
-	out.Assessment = s.agents[0].opts.History.Assess(ctx, api.Period{From: out.From, To: now})
+	plan, errPlan := s.agents[0].opts.Advisor.ComputePlan(ctx)
+	out.Assessment = s.agents[0].assessHistory(ctx, api.Period{From: out.From, To: now}, plan, errPlan)
 	if out.Assessment.PlanBenefit != nil { // the statistics do not say where each guest ran
 		out.Assessment.PlanBenefit = &api.Benefit{}
 	}

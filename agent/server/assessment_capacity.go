@@ -22,7 +22,7 @@ func (s *assessment) checkCapacity(ctx context.Context, scenario api.Scenario, o
 	s.checking.Lock()
 	defer s.checking.Unlock()
 
-	c, err := s.cautious.CapacityIf(ctx, scenario)
+	c, err := s.agents[0].opts.Failover.JudgeSurvey(ctx, s.cautious, api.CapacityQuery{Scenario: scenario})
 	if errors.Is(err, api.ErrNotFound) { // its own text advises commands that need agents
 		named := append([]string{scenario.VMLike, scenario.HostLike}, scenario.Without...)
 		named = slices.DeleteFunc(named, func(name string) bool { return name == "" })
@@ -153,7 +153,7 @@ func (s *assessment) surveyHopefully(ctx context.Context) (_ *capacity.Survey, e
 		s.addUnclearMemory(ctx, 1)
 		defer s.addUnclearMemory(ctx, -1)
 
-		s.hopeful, err = s.agents[0].opts.Failover.TakeSurvey(ctx)
+		s.hopeful, err = s.agents[0].opts.Surveyor.TakeSurvey(ctx, capacity.ForCapacity)
 	}
 
 	return s.hopeful, err
@@ -182,7 +182,8 @@ func (s *assessment) recheckWithUnclearMemory(
 		return nil, err
 	}
 
-	hopeful, err := survey.CapacityIf(ctx, scenario)
+	query := api.CapacityQuery{Scenario: scenario, SpareHosts: api.SpareHostsNever}
+	hopeful, err := s.agents[0].opts.Failover.JudgeSurvey(ctx, survey, query)
 
 	var undecided []string
 

@@ -83,7 +83,7 @@ func (s assessedPlans) ComputePlan(context.Context) (api.ClusterPlan, error) {
 	return *a.Plan, nil
 }
 
-func (s assessedHistory) SizeFindings(ctx context.Context) api.SizeFindings {
+func (s assessedHistory) SizeFindings(ctx context.Context, vms []string) api.SizeFindings {
 	a := s.assessment
 	_, _, growing := a.ListGuests()
 
@@ -92,23 +92,19 @@ func (s assessedHistory) SizeFindings(ctx context.Context) api.SizeFindings {
 		Undersized:     a.Undersized,
 		Idle:           a.Idle,
 		Growing:        growing,
-		Judged:         s.HistoryService.SizeFindings(ctx).Judged,
+		Judged:         s.HistoryService.SizeFindings(ctx, vms).Judged,
 		UnjudgedMemory: a.UnjudgedMemory,
 		Missing:        a.Missing,
 	}
 }
 
-func (s *assessedStatus) Capacity(context.Context) (api.Capacity, error) {
-	return s.result.Capacity, nil
-}
-
-func (s *assessedStatus) CapacityIf(ctx context.Context, scenario api.Scenario) (api.Capacity, error) {
-	if scenario.IsZero() {
-		return s.Capacity(ctx)
+func (s *assessedStatus) Capacity(ctx context.Context, query api.CapacityQuery) (api.Capacity, error) {
+	if query.Scenario.IsZero() {
+		return s.result.Capacity, nil
 	}
 
 	changed := api.AssessResult{Findings: s.result.Findings}
-	err := s.assessment.checkCapacity(ctx, scenario, &changed)
+	err := s.assessment.checkCapacity(ctx, query.Scenario, &changed)
 
 	return changed.Capacity, err
 }

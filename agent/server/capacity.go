@@ -10,16 +10,11 @@ import (
 )
 
 // Capacity checks N+1 and the runway, and adds the verdicts.
-func (s *Source) Capacity(ctx context.Context) (api.Capacity, error) {
-	return s.addVerdicts(s.opts.Failover.Capacity(ctx))
+func (s *Source) Capacity(ctx context.Context, query api.CapacityQuery) (api.Capacity, error) {
+	return s.addVerdicts(s.opts.Failover.Capacity(ctx, query))
 }
 
-// CapacityIf checks N+1 and the runway after a change to the cluster.
-func (s *Source) CapacityIf(ctx context.Context, scenario api.Scenario) (api.Capacity, error) {
-	return s.addVerdicts(s.opts.Failover.CapacityIf(ctx, scenario))
-}
-
-// CheckFailover checks N+1 and the runway, and leaves out the spare hosts.
+// CheckFailover checks N+1 and the runway anew, and leaves out the spare hosts.
 func (s *Source) CheckFailover(ctx context.Context) (api.Capacity, error) {
 	return s.addVerdicts(s.opts.Failover.CheckFailover(ctx))
 }

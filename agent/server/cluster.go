@@ -41,7 +41,10 @@ func (s *Source) Members() []api.Member {
 func (s *Source) Slots() []api.Slot {
 	p := s.opts.Policy()
 	var out []api.Slot
-	measured := s.opts.Failover.CountSlots(p)
+	measured := s.opts.Failover.CountSlots()
+	if len(measured) != len(p.SlotClasses) { // the settings were just reloaded
+		measured = nil
+	}
 	for i, slot := range planner.Slots(s.opts.View().Host, p.SlotClasses, p.SlotProbability, time.Now()) {
 		class, careful := p.SlotClasses[i], slot.Free
 		if measured != nil {

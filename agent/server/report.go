@@ -127,12 +127,68 @@ func (s *Source) addProposal(r *api.Report, d *records.Proposal, failed map[stri
 	}
 }
 
-// ClusterReport asks every host for its Report, all at the same time.
+// reportKey is that of a report in a survey.
+type reportKey struct {
+	back time.Duration
+	plan string // its ID
+}
+
+// ClusterReport returns the report of the present survey, with the health of this moment.
 func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.ClusterReport {
+	plan, survey, errPlan := s.opts.Advisor.PlanSurvey(ctx)
+	key := reportKey{back: back, plan: plan.ID}
+
+	var out api.ClusterReport
+	isKept := false
+	if errPlan == nil {
+		out, isKept = survey.FindAnswer[api.ClusterReport](key)
+	}
+
+	if !isKept {
+		out = s.gatherReport(ctx, back, plan, errPlan)
+	}
+
+	if errPlan == nil && ctx.Err() == nil && survey.LacksOnly(listMissing(&out)) {
+		survey.KeepAnswer(key, out)
+	}
+
+	out.Health, out.Problems = s.summarizeHealth()
+	return out
+}
+
+// listMissing returns the hosts that have left any request for a report unanswered.
+func listMissing(report *api.ClusterReport) []api.SilentHost {
+	isCutList := func(h api.SilentHost) bool { return h.Reason == "" }
+	missing := slices.DeleteFunc(slices.Concat(report.Assessment.Missing, report.Assessment.Plan.Missing), isCutList)
+
+	for _, h := range report.Hosts {
+		if h.Report == nil {
+			missing = append(missing, api.SilentHost{Host: h.Name})
+		}
+	}
+	return missing
+}
+
+// assessHistory takes the result of computing the plan.
+func (s *Source) assessHistory(ctx context.Context, period api.Period, plan api.ClusterPlan, errPlan error) *api.Assessment {
+	if errPlan == nil {
+		plan.AgeS = 0 // a report is kept, and has its own time
+		return s.opts.History.Assess(ctx, period, &plan)
+	}
+
+	assessment := s.opts.History.Assess(ctx, period, nil)
+	assessment.PlanProblem = errPlan.Error()
+	return assessment
+}
+
+// gatherReport asks every host for its Report, all at the same time.
+func (s *Source) gatherReport(ctx context.Context, back time.Duration, plan api.ClusterPlan, errPlan error) api.ClusterReport {
 	now := time.Now()
 	out := api.ClusterReport{At: now.UTC(), From: now.Add(-back).UTC(), Name: s.opts.Config().Mesh.Cluster}
 	var assessing sync.WaitGroup
-	assessing.Go(func() { out.Assessment = s.opts.History.Assess(ctx, api.Period{From: now.Add(-back), To: now}) })
+	assessing.Go(func() {
+		out.Assessment = s.assessHistory(ctx, api.Period{From: now.Add(-back), To: now}, plan, errPlan)
+	})
 	own := api.HostReport{Name: s.opts.Name}
 	if r, err := s.Report(ctx, back); err != nil {
 		own.Problem = err.Error()
@@ -149,7 +205,6 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 	assessing.Wait()
 	analysis.SharePlanBenefit(out.Assessment, out.Hosts)
 	analysis.AddEarlierPeaks(out.Assessment, out.Hosts)
-	out.Health, out.Problems = s.summarizeHealth()
 	out.Guests = s.ListVMIDs(ctx)
 	return out
 }

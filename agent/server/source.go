@@ -101,6 +101,7 @@ type Options struct {
 	Offers     *records.Offers
 	Totals     *records.Totals
 	Events     *events.Stream
+	Surveyor   *capacity.Surveyor
 	Failover   *capacity.FailoverChecker
 	Drainer    *maintenance.Drainer
 	Returner   *maintenance.Returner

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -67,7 +68,7 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 				return c.checkWithoutAgents(cmd)
 			}
 			endProgress := cli.ShowProgress(c.errOut, checkingCapacity)
-			all, err := c.useClient().CapacityIf(cmd.Context(), c.scenario)
+			all, err := c.askCapacity(cmd.Context())
 			endProgress()
 			if err == nil {
 				verdict.CompleteCapacity(&all)
@@ -85,6 +86,28 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 	cmd.Args = c.hostMemory.allowUnit(cli.ExactArgs(0))
 	c.source.addFlags(cmd)
 	return cmd
+}
+
+// chooseSpareHosts leaves them out unless they may be printed.
+func (e *env) chooseSpareHosts(isListed bool) api.SpareHostScope {
+	if isListed || e.verbose || e.json {
+		return api.SpareHostsAlways
+	}
+
+	return api.SpareHostsIfAdvised
+}
+
+func (c *capacityCmd) askCapacity(ctx context.Context) (api.Capacity, error) {
+	query := api.CapacityQuery{Scenario: c.scenario, SpareHosts: c.chooseSpareHosts(c.idleWatts > 0)}
+
+	if c.check { // it renews the survey from which the query is answered
+		fresh, err := c.useClient().CheckFailover(ctx)
+		if err != nil || query.Scenario.IsZero() && query.SpareHosts == api.SpareHostsIfAdvised {
+			return fresh, err
+		}
+	}
+
+	return c.useClient().Capacity(ctx, query)
 }
 
 func passesCheck(c *api.Capacity) bool { return c.Fits && c.Verdict.IsOK() }

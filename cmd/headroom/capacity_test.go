@@ -38,7 +38,7 @@ func startCapacityCluster(t *testing.T, mode string) capacityCluster {
 	c.addVM(1, 1, "db1")
 	for i := range c.Hosts {
 		clitest.WaitFor(t, "each host sees both VMs", func() bool {
-			all, err := c.Hosts[i].Client.Capacity(t.Context())
+			all, err := c.Hosts[i].Client.Capacity(t.Context(), api.CapacityQuery{})
 			vms, _ := c.Hosts[i].Client.VMs(t.Context())
 			return err == nil && all.Fits && len(all.Hosts) == 2 && all.YoungVMs == 2 && len(vms) == 1 && vms[0].PeakP90Cores != nil
 		})

@@ -74,15 +74,15 @@ func (c *explainCmd) explainSlowness(ctx context.Context, vm string) error {
 
 func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 	var plan api.ClusterPlan
-	if !isDecisionID(what) {
-		endProgress := cli.ShowProgress(c.errOut, "Computing the plan")
-		plan, _ = c.useClient().ClusterPlan(ctx) // the VM's host explains the newest plan, or its own decision without one
-		endProgress()
-	}
 	var arrival string
 	var guest api.VM
 	x, err := queryVM(ctx, c.env, what, func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
 		x, err := client.Explain(ctx, vm)
+		isLeftAlone := x.Plan != nil && x.Plan.Step == 0 && x.Plan.IsCurrent
+		if err == nil && !isDecisionID(vm) && !isLeftAlone {
+			plan = c.computePlan(ctx)
+			x, err = client.Explain(ctx, vm)
+		}
 		if err == nil && !c.json && !isDecisionID(vm) {
 			arrival = describeArrival(ctx, client, c.useClient(), vm)
 			guest = findExplainedGuest(ctx, client, vm)
@@ -97,6 +97,7 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 			cli.WriteRow(w, arrival)
 		}
 		writeLines(w, display.DescribeHolds(&guest))
+		writeLines(w, display.DescribeIncompletePlan(&plan))
 		writeLines(w, describePlannedRelief(&plan, &x))
 		if !c.verbose && x.Decision.Summary != "" {
 			writeLines(w, summariseExplanation(&x, describePin(&guest)))
@@ -110,6 +111,15 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 		cli.WriteRow(w, "Decision: "+x.Decision.ID)
 		cli.WriteRow(w, learnedLine(x.Learned))
 	})
+}
+
+// computePlan returns none after an error: the VM's host then explains its own decision.
+func (c *explainCmd) computePlan(ctx context.Context) api.ClusterPlan {
+	defer cli.ShowProgress(c.errOut, "Computing the plan")()
+
+	plan, _ := c.useClient().ClusterPlan(ctx)
+
+	return plan
 }
 
 // describePlannedRelief says which peak the VM's step of a plan lowers, if it has such a step.

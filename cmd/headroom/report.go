@@ -69,7 +69,7 @@ history, and are provisional before 30. The runway needs 14 days.` + agentlessHe
 				return err
 			}
 			endProgress = cli.ShowProgress(c.errOut, checkingCapacity)
-			capacity, err := c.useClient().Capacity(cmd.Context())
+			capacity, err := c.useClient().Capacity(cmd.Context(), api.CapacityQuery{SpareHosts: c.chooseSpareHosts(c.html || c.idleWatts > 0)})
 			endProgress()
 			if cmd.Context().Err() != nil {
 				return err

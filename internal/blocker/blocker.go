@@ -37,13 +37,13 @@ func (c Cause) ListMigrations() []string {
 
 // Blocker is one reason why a guest stays. Make it with New.
 type Blocker struct {
-	Code Code
+	Code Code `json:"code"`
 	// Text states the fact. For a passing blocker it names what has to end, such as "its lock backup".
-	Text string
+	Text string `json:"text"`
 	// Remedy says what to do about this guest; empty: the general remedy of the code applies.
-	Remedy string
+	Remedy string `json:"remedy,omitempty"`
 	// Stops has the causes that the guest cannot leave for.
-	Stops Cause
+	Stops Cause `json:"stops"`
 	// IsEditable is true if an edit of the guest's rules or CD drives ends it. That also works after its host has failed.
 	IsEditable bool `json:"-"`
 }

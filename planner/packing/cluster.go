@@ -101,23 +101,25 @@ type host struct {
 	rules     *planner.Host // has what the planner's hard rules look at, but for the other VMs' rules
 	scale     float64       // the cluster's cores for one of its own
 	load      risk.Host
-	peak      float64             // peakShare of load
-	peaks     risk.Limits         // the same for each resource
-	deferred  *deferredLoad       // nil: load is complete
-	hash      uint64              // of its ID
-	free      map[int]planner.MiB // see Sheet.listUnallocated
-	kept      planner.MiB         // for its guests that are off, within a week
-	growth    *longterm.Growth    // without the VMs in added; nil: no guest that is off has a place
-	residents []*planner.Need     // its VMs, its slots, and the VMs that it expects
-	added     []*planner.Need     // those of residents that the question has put there
-	ruled     []*planner.Need     // those of residents that have rules about other VMs
-	weights   risk.Reweighing     // for the times of its reservations
+	peak      float64              // peakShare of load
+	peaks     risk.Limits          // the same for each resource
+	deferred  *deferredLoad        // nil: load is complete
+	hash      uint64               // of its ID
+	memory    planner.MemoryLedger // of the ordinary pages
+	hugePages map[int]planner.MiB  // free, by their size; the entry for 0 does not count
+	kept      planner.MiB          // for its guests that are off, within a week
+	growth    *longterm.Growth     // without the VMs in added; nil: no guest that is off has a place
+	residents []*planner.Need      // its VMs, its slots, and the VMs that it expects
+	added     []*planner.Need      // those of residents that the question has put there
+	ruled     []*planner.Need      // those of residents that have rules about other VMs
+	weights   risk.Reweighing      // for the times of its reservations
 }
 
 func newHost(s *HostReport, coreSpeed float64, now time.Time) *host {
-	h := &host{HostReport: s, free: s.listUnallocated(), rules: &planner.Host{ID: s.ID, Name: s.Name, Zone: s.Zone, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
+	h := &host{HostReport: s, memory: s.readLedger(), hugePages: s.FreeMemory}
+	h.rules = &planner.Host{ID: s.ID, Name: s.Name, Zone: s.Zone, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
 		Capacity: planner.Capacity{CPU: planner.Cores(s.Limits[units.CPU]), Memory: s.Memory},
-		Platform: s.Platform, MachineTypes: s.MachineTypes, Pools: s.Pools, Networks: s.Networks, NUMANodes: s.NUMANodes}}
+		Platform: s.Platform, MachineTypes: s.MachineTypes, Pools: s.Pools, Networks: s.Networks, NUMANodes: s.NUMANodes}
 	h.scale = h.rules.CoresPerCore(coreSpeed)
 	h.load = s.newLoad(h.demandOf(s.Demand))
 	h.load.Limits[units.CPU] *= h.scale
@@ -287,5 +289,5 @@ func compareOptions(a, b option) int {
 		compareTrueFirst(a.Absence == nil, b.Absence == nil),
 		compareTrueFirst(b.lacksCPUs, a.lacksCPUs),
 		compareTrueFirst(a.drawback == "", b.drawback == ""),
-		cmp.Compare(a.cost, b.cost), cmp.Compare(b.free[0], a.free[0]))
+		cmp.Compare(a.cost, b.cost), cmp.Compare(b.memory.Unallocated, a.memory.Unallocated))
 }

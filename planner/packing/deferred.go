@@ -121,9 +121,6 @@ func (h *host) withResidents(needs []*planner.Need) host {
 	out.residents = slices.Concat(h.residents, needs)
 	out.added = out.residents[len(h.residents)-len(h.added):]
 	out.ruled = appendRuled(slices.Clip(h.ruled), needs)
-	out.free = cloneFreeMemory(h.free)
-	for _, n := range needs {
-		out.free[n.HugePageKiB] -= n.Memory
-	}
+	out.addGuests(needs)
 	return out
 }

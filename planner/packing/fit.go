@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"headroom/internal/names"
-	"headroom/internal/rulekind"
 	"headroom/internal/units"
 	"headroom/planner"
 	"headroom/planner/risk"
@@ -117,24 +116,32 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 	return ""
 }
 
-// findAntiAffineVM says which VM's anti-affinity keeps another from a host, or from its zone; empty: none does. A VM
-// that is in the zone already makes nothing worse by moving within it. from may be nil.
+// findAntiAffineVM says which VM's anti-affinity keeps another from a host, or from its zone; empty: none does.
+// from may be nil.
 func (p *packing) findAntiAffineVM(n *planner.Need, from, h *host) string {
 	if why := h.findAntiAffineVM(n); why != "" {
 		return why
 	}
-	groups := planner.ZoneGroups(n.RuleLists().Select(rulekind.Forbid))
-	if len(groups) == 0 || h.Zone == "" || from != nil && strings.EqualFold(from.Zone, h.Zone) {
+	rule := planner.NewZoneRule(n.VM, n.AntiAffinity)
+	if !rule.Applies(from.findZone(), h.Zone) {
 		return ""
 	}
 	for _, mate := range slices.Concat(p.hosts, p.closed) {
 		for _, other := range mate.residents {
-			if strings.EqualFold(mate.Zone, h.Zone) && !isSameVM(n, other) && planner.SharesZoneGroup(other.RuleLists().Select(rulekind.Forbid), groups) {
-				return fmt.Sprintf("must not share a zone with %s, which runs on %s", other.Name, mate.Name)
+			if strings.EqualFold(mate.Zone, h.Zone) && !isSameVM(n, other) && rule.Excludes(other.VM, other.AntiAffinity) {
+				return planner.RefuseZone(other.Name, mate.Name).Text
 			}
 		}
 	}
 	return ""
+}
+
+// findZone returns none for nil, which is the host of a new VM.
+func (h *host) findZone() string {
+	if h == nil {
+		return ""
+	}
+	return h.Zone
 }
 
 // isSameVM says whether a resident of a host is the VM of a need, or the slot that is held for it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"headroom/internal/units"
@@ -18,8 +19,9 @@ type Overcommit struct {
 }
 
 // addMemory describes the ordinary memory of a host.
-func (s *HostReport) addMemory(h *planner.Host, p planner.Policy) {
-	unallocated, unneeded := h.FreeOvercommittedMemory(p)
+func (s *HostReport) addMemory(h *planner.Host) {
+	left := h.SumMemory()
+	unallocated, unneeded := left.Unallocated, left.Unneeded
 	s.Usable = max(0, h.Capacity.Memory-h.Reserve.Memory)
 	s.FreeMemory = map[int]planner.MiB{0: min(unallocated, unneeded)}
 	s.BalloonTarget = h.BalloonTarget
@@ -75,78 +77,77 @@ func (s *HostReport) releaseMemory(n *planner.Need)  { s.addFreeMemory(n, 1) }
 
 func (s *HostReport) addFreeMemory(n *planner.Need, sign planner.MiB) {
 	s.FreeMemory = cloneFreeMemory(s.FreeMemory)
-	if s.Unneeded != nil && n.HugePageKiB == 0 {
-		s.Unneeded = new(*s.Unneeded + sign*n.OccupiedMemory())
-	}
-	if s.Overcommit == nil || n.HugePageKiB > 0 {
+	if n.HugePageKiB > 0 {
 		s.FreeMemory[n.HugePageKiB] += sign * n.Memory
 		return
 	}
-	s.Overcommit = &Overcommit{
-		Unallocated: s.Overcommit.Unallocated + sign*n.Memory,
-		Unoccupied:  s.Overcommit.Unoccupied + sign*n.OccupiedMemory(),
+
+	left := s.readLedger()
+	left.AddGuest(-sign*n.Memory, -sign*n.OccupiedMemory())
+
+	s.FreeMemory[0] = left.Unallocated
+	if s.Unneeded != nil {
+		s.Unneeded = &left.Unneeded
+	} else if s.Overcommit != nil {
+		s.Overcommit = &Overcommit{Unallocated: left.Unallocated, Unoccupied: left.Unneeded}
+		s.FreeMemory[0] = left.FindFree()
 	}
-	s.FreeMemory[0] = min(s.Overcommit.Unallocated, s.Overcommit.Unoccupied)
 }
 
-// listUnallocated returns the memory that may still be allocated, by the size of its pages.
-func (s *HostReport) listUnallocated() map[int]planner.MiB {
-	if s.Overcommit == nil {
-		return s.FreeMemory
+// unlimited stands for the side of a ledger that does not count.
+var unlimited = planner.MiB(math.Inf(1))
+
+// readLedger returns the ordinary memory that is left.
+func (s *HostReport) readLedger() planner.MemoryLedger {
+	if s.Overcommit != nil {
+		return planner.MemoryLedger{Unallocated: s.Overcommit.Unallocated, Unneeded: s.Overcommit.Unoccupied}
 	}
-	free := cloneFreeMemory(s.FreeMemory)
-	free[0] = s.Overcommit.Unallocated
-	return free
+	return planner.MemoryLedger{Unallocated: s.FreeMemory[0], Unneeded: *cmp.Or(s.Unneeded, &unlimited)}
+}
+
+// addGuests takes the memory of more VMs. It changes no host of which this one is a copy.
+func (h *host) addGuests(needs []*planner.Need) {
+	for _, n := range needs {
+		if n.HugePageKiB == 0 {
+			h.memory.AddLaterArrival(n.Memory, n.OccupiedMemory())
+		} else {
+			h.hugePages = cloneFreeMemory(h.hugePages)
+			h.hugePages[n.HugePageKiB] -= n.Memory
+		}
+	}
 }
 
 // memoryLeft returns the memory in pages of a size that is left with more VMs, in whichever order they arrive.
 func (h *host) memoryLeft(pageKiB int, needs ...*planner.Need) planner.MiB {
-	unallocated := h.free[pageKiB]
+	left := h.memory
+	if pageKiB > 0 {
+		left = planner.MemoryLedger{Unallocated: h.hugePages[pageKiB], Unneeded: unlimited}
+	}
+
 	for _, n := range needs {
 		if n.HugePageKiB == pageKiB {
-			unallocated -= n.Memory
+			left.AddLaterArrival(n.Memory, n.OccupiedMemory())
 		}
 	}
 
 	switch {
-	case pageKiB > 0:
-	case h.Overcommit != nil:
-		return min(unallocated, h.Overcommit.Unoccupied-h.sumArriving(needs))
-	case h.Unneeded != nil && slices.ContainsFunc(needs, mayOvercommit):
-		return *h.Unneeded - h.sumArriving(needs)
+	case pageKiB > 0 || h.Unneeded == nil:
+	case slices.ContainsFunc(needs, mayOvercommit):
+		left.Unallocated = unlimited
+	default:
+		left.Unneeded = unlimited
 	}
-	return unallocated
+	return left.FindFree()
 }
 
 func mayOvercommit(n *planner.Need) bool { return n.Overcommit == planner.OvercommitAnywhere }
 
-// sumArriving returns the needs of the added VMs and of some more. Whichever arrives last counts with its full size.
-func (h *host) sumArriving(more []*planner.Need) planner.MiB {
-	var needed, mostUnneeded planner.MiB
-	for _, list := range [][]*planner.Need{h.added, more} {
-		for _, n := range list {
-			if n.HugePageKiB == 0 {
-				needed += n.OccupiedMemory()
-				mostUnneeded = max(mostUnneeded, n.Memory-n.OccupiedMemory())
-			}
-		}
-	}
-	return needed + mostUnneeded
-}
-
 // findMostFree returns the ordinary memory that is left for VMs which may overcommit the host.
 func (h *host) findMostFree() planner.MiB {
 	if h.Unneeded == nil {
-		return h.free[0]
+		return h.memory.Unallocated
 	}
-
-	left := *h.Unneeded
-	for _, n := range h.added {
-		if n.HugePageKiB == 0 {
-			left -= n.OccupiedMemory()
-		}
-	}
-	return left
+	return h.memory.Unneeded
 }
 
 // findFreeFor returns an upper bound of the ordinary memory that a unit finds.
@@ -154,7 +155,7 @@ func (h *host) findFreeFor(u *unit) planner.MiB {
 	if mayOvercommit(u.needs[0]) {
 		return h.findMostFree()
 	}
-	return h.free[0]
+	return h.memory.Unallocated
 }
 
 // findLeastTaken returns a lower bound of what a VM takes from findFreeFor.
@@ -181,7 +182,7 @@ func (h *host) describeMemory(n *planner.Need) string {
 	}
 	needed, free := units.FormatSizes(n.Memory, max(0, h.memoryLeft(n.HugePageKiB, n)+n.Memory))
 	text := fmt.Sprintf("needs %s of %s, %s are free", needed, kind, free)
-	if n.HugePageKiB == 0 && h.free[0] < 0 && h.Unneeded == nil {
+	if n.HugePageKiB == 0 && h.memory.Unallocated < 0 && h.Unneeded == nil {
 		text += ": its VMs have more than planner.memory_overcommit allows"
 	}
 	return text

@@ -55,17 +55,17 @@ func (u *unit) editNeeds(edit func(*planner.Need)) {
 
 // hasUnneededMemory reports whether any basis or consent could change an answer about the host.
 func (h *host) hasUnneededMemory() bool {
-	return h.Overcommit != nil || h.Unneeded != nil && h.findMostFree() > h.free[0]+1
+	return h.Overcommit != nil || h.Unneeded != nil && h.findMostFree() > h.memory.Unallocated+1
 }
 
-func (h *host) isOvercommitted() bool { return h.free[0] < 0 }
+func (h *host) isOvercommitted() bool { return h.memory.Unallocated < 0 }
 
 // findFree returns the ordinary memory that is left on a host for the cluster's sums.
 func (c *Cluster) findFree(h *host) planner.MiB {
 	if c.basis == atMeasuredUse {
 		return h.findMostFree()
 	}
-	return h.free[0]
+	return h.memory.Unallocated
 }
 
 // fitsAtMeasuredUse reports whether a loss would leave no VM without capacity if all took only their needs.
@@ -88,7 +88,7 @@ func (p *packing) fitsWithConsent(u *unit, h *host) bool {
 func (c *Cluster) priceExcess(h *host, more planner.MiB) planner.CoreSeconds {
 	const pricesPerHost = 10
 
-	excess := max(0, more-h.free[0])
+	excess := max(0, more-h.memory.Unallocated)
 	if more == 0 || h.Memory < 1 {
 		return 0
 	}

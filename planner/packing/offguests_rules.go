@@ -38,8 +38,7 @@ func (p *packing) findRival(u *unit, n *planner.Need, h *host) string {
 // findOffRival is findAntiAffineVM for the guests that are off.
 func (p *packing) findOffRival(n *planner.Need, from, h *host) string {
 	why := n.DescribeOffConflict(h.OffGuests)
-	entersZone := h.Zone != "" && (from == nil || !strings.EqualFold(from.Zone, h.Zone))
-	if why != "" || !entersZone || len(planner.ZoneGroups(n.AntiAffinity)) == 0 {
+	if why != "" || !planner.NewZoneRule(n.VM, n.AntiAffinity).Applies(from.findZone(), h.Zone) {
 		return why
 	}
 

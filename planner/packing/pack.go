@@ -188,7 +188,7 @@ func (p *packing) findWanted(u *unit) *host {
 
 // compareTightness puts the host first on which least memory stays free.
 func compareTightness(a, b option) int {
-	return cmp.Or(compareTrueFirst(b.breaksRule, a.breaksRule), cmp.Compare(a.free[0], b.free[0]))
+	return cmp.Or(compareTrueFirst(b.breaksRule, a.breaksRule), cmp.Compare(a.memory.Unallocated, b.memory.Unallocated))
 }
 
 // placeUnit puts a unit on a host.

@@ -20,7 +20,7 @@ import (
 const (
 	maxPageBytes = 250 << 10
 	profileBytes = 96 << 10 // of one VM, with the most routes
-	maxPages     = 64
+	maxPages     = 512
 	maxVMs       = 2048
 	maxText      = 300
 	// maxAmount bounds cores, MiB and bytes/s, so that no sum overflows.
@@ -44,12 +44,16 @@ type Query struct {
 	Devices bool `json:"devices,omitempty"`
 	// OfLeaving asks for all profiles if the host is drained, or is to be, and else for those of VMs with pinned CPUs.
 	OfLeaving bool `json:"of_leaving,omitempty"`
+	// Planning asks for each VM as its planner knows it, and PlanningHost then for a page with the rest of the Planning.
+	Planning     bool `json:"planning,omitempty"`
+	PlanningHost bool `json:"planning_host,omitempty"`
 	// After continues with the VMs after this one; empty: it is the first page.
 	After planner.VMID `json:"after,omitempty"`
 }
 
 // profilesMark occurs in no JSON. It is followed, for each VM of the page, by the length of its binary profile in
-// lengthBytes, big-endian, and by that profile. The length is 0 if it has none.
+// lengthBytes, big-endian, and by that profile. The length is 0 if it has none. The demand of a planned VM follows
+// its profile in the same way.
 const (
 	profilesMark = "\x00"
 	lengthBytes  = 4
@@ -70,6 +74,9 @@ type pageHead struct {
 
 // EncodePage returns the page that q asks for. It encodes each VM once, as their profiles are most of the work.
 func (s *HostReport) EncodePage(q Query) ([]byte, error) {
+	if q.PlanningHost && s.Planning != nil {
+		return s.Planning.encodeHost()
+	}
 	var head pageHead
 	if q.After == "" {
 		head.HostReport = s
@@ -114,11 +121,28 @@ func encodeVM(vm VM, buffer []byte) (text, profile []byte, err error) {
 		if profile, err = vm.Need.Profile.AppendBinary(profile); err != nil {
 			return nil, nil, err
 		}
-		binary.BigEndian.PutUint32(profile, uint32(len(profile)-lengthBytes))
-		vm.Need.Profile = nil
+		writeLength(profile)
 	}
+	if vm.Planned != nil {
+		start := len(profile)
+		profile = vm.Planned.AppendDemand(binary.BigEndian.AppendUint32(profile, 0), vm.Need.Profile)
+		writeLength(profile[start:])
+	}
+	vm.Need.Profile = nil
 	text, err = json.Marshal(vm)
 	return text, profile, err
+}
+
+// writeLength completes a binary part.
+func writeLength(part []byte) { binary.BigEndian.PutUint32(part, uint32(len(part)-lengthBytes)) }
+
+// cutPart returns the next binary part, without its length.
+func cutPart(data []byte) (part, rest []byte, err error) {
+	if len(data) < lengthBytes || binary.BigEndian.Uint32(data) > uint32(len(data)-lengthBytes) {
+		return nil, nil, errors.New("a profile is cut off")
+	}
+	end := lengthBytes + int(binary.BigEndian.Uint32(data))
+	return data[lengthBytes:end], data[end:], nil
 }
 
 // decodePage reads a result of EncodePage.
@@ -129,11 +153,14 @@ func decodePage(data []byte) (*page, error) {
 		return nil, err
 	}
 	for i := 0; isBinary && i < len(out.VMs); i++ {
-		if len(profiles) < lengthBytes || binary.BigEndian.Uint32(profiles) > uint32(len(profiles)-lengthBytes) {
-			return nil, errors.New("a profile is cut off")
+		profile, rest, err := cutPart(profiles)
+		if planned := out.VMs[i].Planned; err == nil && planned != nil {
+			planned.demand, rest, err = cutPart(rest)
 		}
-		profile := profiles[lengthBytes:][:binary.BigEndian.Uint32(profiles)]
-		profiles = profiles[lengthBytes+len(profile):]
+		if err != nil {
+			return nil, err
+		}
+		profiles = rest
 		if len(profile) == 0 {
 			continue
 		}
@@ -173,6 +200,9 @@ func (s *HostReport) trimVM(vm VM, q Query) VM {
 	if !q.Devices || vm.Need.Profile == nil {
 		vm.Devices = nil
 	}
+	if q.Planning && vm.Need.Profile != nil {
+		vm.Planned = s.findPlannedVM(vm.Need.VM)
+	}
 	return vm
 }
 
@@ -208,6 +238,8 @@ func ReadHostReport(q Query, ask func(Query) ([]byte, error)) (*HostReport, erro
 	}
 	return nil, fmt.Errorf("its answer has more than %d pages or %d VMs", maxPages, maxVMs)
 }
+
+var errInvalidValues = errors.New("its answer has invalid values")
 
 func isAmount[T ~float64](v T) bool { return v >= 0 && v <= maxAmount }
 
@@ -270,8 +302,12 @@ func (s *HostReport) checkAndTrim(hasProfiles bool) error {
 	if s.Power != nil {
 		s.Power.StaysFor = min(max(0, s.Power.StaysFor), longestStay)
 	}
-	if s.Closed = CutText(s.Closed, maxText); !ok {
-		return errors.New("its answer has invalid values")
+	s.Closed = CutText(s.Closed, maxText)
+	if !ok && s.IsDegraded {
+		return errors.New(s.Closed)
+	}
+	if !ok {
+		return errInvalidValues
 	}
 	return nil
 }

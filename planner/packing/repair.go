@@ -91,11 +91,15 @@ func (c *Cluster) FindDrainRepair(r DrainRequest, limits RepairLimits) []Relocat
 func (p *packing) mightBeRepaired() bool {
 	var left planner.MiB
 	for _, h := range p.hosts {
-		for pageKiB, free := range h.free {
-			if pageKiB == 0 && len(p.units) > 0 {
-				free = h.findFreeFor(p.units[0])
+		ordinary := h.memory.Unallocated
+		if len(p.units) > 0 {
+			ordinary = h.findFreeFor(p.units[0])
+		}
+		left += max(0, ordinary)
+		for pageKiB, free := range h.hugePages {
+			if pageKiB > 0 {
+				left += max(0, free)
 			}
-			left += max(0, free)
 		}
 	}
 	for _, u := range p.units {
@@ -184,7 +188,7 @@ func (s *repairSearch) extendBeam(beam []*placement) (next []*placement, solved 
 		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.moved, b.moved))
 	})
 	isAlike := func(a, b *placement) bool {
-		return slices.EqualFunc(a.hosts, b.hosts, func(x, y *host) bool { return x.free[0] == y.free[0] })
+		return slices.EqualFunc(a.hosts, b.hosts, func(x, y *host) bool { return x.memory.Unallocated == y.memory.Unallocated })
 	}
 	return names.First(slices.CompactFunc(next, isAlike), repairBeam), nil
 }
@@ -281,7 +285,7 @@ func (s *repairSearch) listDepartures(at *placement, from *host, movable []*unit
 	isAbsent := func(h *host) bool { return at.blocked.from != nil && at.blocked.from.ID == h.ID }
 	others := at.beginPacking(s.answers, func(h *host) bool { return h == from || h.ID == s.drained || h.Absence != nil })
 	slices.SortStableFunc(others.hosts, func(a, b *host) int {
-		return cmp.Or(compareTrueFirst(isAbsent(a), isAbsent(b)), cmp.Compare(b.free[0], a.free[0]))
+		return cmp.Or(compareTrueFirst(isAbsent(a), isAbsent(b)), cmp.Compare(b.memory.Unallocated, a.memory.Unallocated))
 	})
 
 	var sizes []planner.MiB

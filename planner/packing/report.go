@@ -25,6 +25,12 @@ type HostReport struct {
 	// a VM to its next host.
 	HasUnclearMemory bool `json:"-"`
 
+	// Revision is only set for a survey, and Planning only if Query.Planning has asked for it.
+	Revision Revision  `json:"revision,omitempty"`
+	Planning *Planning `json:"-"`
+	// IsDegraded means that the host lacks data, which Closed names. VMs are then the last known ones.
+	IsDegraded bool `json:"degraded,omitempty"`
+
 	// Closed is why the host takes no VM; empty: it takes them.
 	Closed    string      `json:"closed,omitempty"`
 	Limits    risk.Limits `json:"limits"`
@@ -88,6 +94,9 @@ type HostReport struct {
 	HA *ha.Manager `json:"ha,omitempty"`
 }
 
+// Revision changes with the guests, rules, reservations and modes of a host, but not with its demand. 0 is none.
+type Revision uint64
+
 // VM is a VM in a Sheet.
 type VM struct {
 	// Need has no forecasts, and a Profile only if that was asked for.
@@ -120,6 +129,8 @@ type VM struct {
 	IsHeldForTerraform bool `json:"held_for_terraform,omitempty"`
 	// Devices is nil unless it was asked for.
 	Devices *Devices `json:"devices,omitempty"`
+	// Planned is only set on the way between two hosts.
+	Planned *plannedVM `json:"planned,omitempty"`
 	// Arrives says that the VM is still on another host.
 	Arrives bool `json:"arrives,omitempty"`
 	// Assumed says that its demand is not measured. Else Days is for how many whole days it is.
@@ -149,7 +160,7 @@ func NewHostReport(h planner.Host, holds []Reservation, p planner.Policy, now ti
 	s.Avoided, s.RecurringMemory, s.Payback = h.Avoided, h.RecurringMemory, pending.Payback
 	s.BalloonLimit = balloonLimit
 	s.OffGuests = describeOffGuests(&h)
-	s.addMemory(&h, p)
+	s.addMemory(&h)
 	s.closeIfExhausted(&h)
 	for _, o := range holds {
 		switch {

@@ -300,7 +300,7 @@ func (c *Cluster) SumCapacity() (has, needs planner.Capacity) {
 	has.CPU, needs.CPU = planner.Cores(sum.has[units.CPU]), planner.Cores(sum.needs[units.CPU])
 
 	for _, h := range c.hosts {
-		allocated := h.Memory - h.free[0]
+		allocated := h.Memory - h.memory.Unallocated
 		needs.Memory += allocated
 		has.Memory += allocated + c.findFree(h)
 	}

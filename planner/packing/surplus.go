@@ -189,7 +189,7 @@ func (s *surplusSearch) lacksTotalMemory(c *Cluster, off []planner.HostID) bool 
 			left -= displaced
 			continue
 		}
-		free := max(0, h.free[0])
+		free := max(0, h.memory.Unallocated)
 		left += free
 		largestLoss = max(largestLoss, free+displaced)
 	}
@@ -227,7 +227,8 @@ func (c *Cluster) explainNeeded(off []planner.HostID) map[string]string {
 
 // compareSizes puts the smallest host first, and of equal ones that with most free memory.
 func compareSizes(a, b *host) int {
-	return cmp.Or(cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.load.Limits[units.CPU], b.load.Limits[units.CPU]), cmp.Compare(b.free[0], a.free[0]))
+	return cmp.Or(cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.load.Limits[units.CPU], b.load.Limits[units.CPU]),
+		cmp.Compare(b.memory.Unallocated, a.memory.Unallocated))
 }
 
 // canBeEmptied says whether a drain would leave no guest on the host, if the others have room, and break no promise.

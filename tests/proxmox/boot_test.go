@@ -83,7 +83,7 @@ func TestNodeNeedsAsManyCPUsAsTheVM(t *testing.T) {
 		simulate(t, equalNodes, func(s *simulation) {
 			s.startVMsWith(object{"sockets": sockets, "cores": judge.NodeCores, "vcpus": 2})
 
-			capacity, err := s.clientOf("h0").Capacity(s.ctx)
+			capacity, err := s.clientOf("h0").Capacity(s.ctx, api.CapacityQuery{})
 			s.failOn(err)
 			plan := s.previewFirstNode()
 			_, err = s.clientOf("h0").Migrate(s.ctx, "vm100", api.MigrateRequest{To: "h1"})

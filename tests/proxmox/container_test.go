@@ -62,7 +62,7 @@ func TestContainersGetOneAnswer(t *testing.T) {
 		simulate(t, containerNodes, func(s *simulation) {
 			s.addContainers(8, usedMiB)
 			s.startAgents()
-			if capacity, err := s.operator.Capacity(s.ctx); err != nil || capacity.Fits != fits || capacity.Hosts[0].Containers != 8 {
+			if capacity, err := s.operator.Capacity(s.ctx, api.CapacityQuery{}); err != nil || capacity.Fits != fits || capacity.Hosts[0].Containers != 8 {
 				t.Errorf("N+1 with %d MiB each: %+v, %v", usedMiB, capacity, err)
 			}
 			if rules, err := s.operator.CheckRules(s.ctx, ""); err != nil || len(rules.Rules) != 2 {

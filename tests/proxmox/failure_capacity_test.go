@@ -43,7 +43,7 @@ func TestTwoFailedNodesShareTheCapacity(t *testing.T) {
 		s.cutPower("h1")
 		time.Sleep(3 * time.Minute)
 
-		failures := must(s.clientOf("h2").Capacity(s.ctx)).Failures
+		failures := must(s.clientOf("h2").Capacity(s.ctx, api.CapacityQuery{})).Failures
 
 		fates := describeFates(slices.Concat(failures[0].Guests, failures[1].Guests))
 		if strings.Count(fates, "operator") != 1 {

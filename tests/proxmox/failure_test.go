@@ -101,7 +101,7 @@ func describeFates(fates []api.GuestFate) string {
 
 func TestFromAFailureToTheNodesReturn(t *testing.T) {
 	playSmallSite(t, judge.Ceph, nil, func(s *simulation) {
-		before := must(s.clientOf("h1").Capacity(s.ctx)).Hosts[0].Fates
+		before := must(s.clientOf("h1").Capacity(s.ctx, api.CapacityQuery{})).Hosts[0].Fates
 		if got := describeFates(before); got != "shop operator, dns operator, files operator, mail ha" {
 			t.Errorf("before the failure: %s", got)
 		}

@@ -21,7 +21,7 @@ func TestFindingTiesOnlyItsGuest(t *testing.T) {
 		s.expectProblem("n_plus_1_lost", false)
 		s.expectProblem("vm_tied_to_host", true)
 
-		capacity, err := s.clientOf("h1").Capacity(s.ctx)
+		capacity, err := s.clientOf("h1").Capacity(s.ctx, api.CapacityQuery{})
 		s.failOn(err)
 		if verdict := capacity.Summary() + capacity.Runway.Reason; strings.Contains(verdict, "not met") {
 			t.Error(verdict)

@@ -139,7 +139,7 @@ func TestTagsOfProxLBAreRules(t *testing.T) {
 			}
 		}
 
-		capacity, err := s.clientOf("h0").Capacity(s.ctx)
+		capacity, err := s.clientOf("h0").Capacity(s.ctx, api.CapacityQuery{})
 		if err != nil || !capacity.Fits {
 			t.Errorf("an ignored VM can still fail over: %s, %v", capacity.Summary(), err)
 		}

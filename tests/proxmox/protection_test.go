@@ -153,7 +153,7 @@ func TestReplicaThatNeverSyncedIsNone(t *testing.T) {
 		s.startAgents()
 		h0 := s.clientOf("h0")
 		const cause = "job 100-0 to h1 fails, and has never succeeded"
-		expectAnswer(h0.Capacity(s.ctx))(s.t, cause)
+		expectAnswer(h0.Capacity(s.ctx, api.CapacityQuery{}))(s.t, cause)
 		expectAnswer(h0.PreviewDrain(s.ctx, api.DrainRequest{}))(s.t, cause)
 		expectAnswer(h0.Destinations(s.ctx, "db"))(s.t, cause)
 		s.expectProblem("replication_broken", true)

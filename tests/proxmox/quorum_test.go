@@ -20,7 +20,7 @@ func listEqualNodes(names ...string) (nodes []judge.Node) {
 // expectNeededVoters takes "" for a cluster that has N+1.
 func (s *simulation) expectNeededVoters(scenario api.Scenario, want string) {
 	s.t.Helper()
-	c, err := s.operator.CapacityIf(s.ctx, scenario)
+	c, err := s.operator.Capacity(s.ctx, api.CapacityQuery{Scenario: scenario})
 	s.failOn(err)
 	isOK := want == ""
 	if c.Fits != isOK || strings.HasPrefix(c.Summary(), "N+1 OK") != isOK {

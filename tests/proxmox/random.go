@@ -141,7 +141,7 @@ func (p *player) endActivity() {
 }
 
 func (p *player) askForFailover() api.Capacity {
-	capacity, err := p.clientOf(p.drawNodes(1)[0]).Capacity(p.ctx)
+	capacity, err := p.clientOf(p.drawNodes(1)[0]).Capacity(p.ctx, api.CapacityQuery{})
 	p.require(err)
 	for _, node := range p.nodes {
 		fits := slices.ContainsFunc(capacity.Hosts, func(l api.Loss) bool { return l.Name == node && l.Fits })

@@ -35,7 +35,7 @@ func CompareAssessment(t *testing.T, seed uint64) (out Comparison) {
 		s.buildSite(j.Site)
 		s.change(func() { s.addHardware(j.Site, random) })
 		s.startAgents()
-		installed, err := s.operator.Capacity(s.ctx)
+		installed, err := s.operator.Capacity(s.ctx, api.CapacityQuery{})
 		if err != nil {
 			t.Fatal(err)
 		}

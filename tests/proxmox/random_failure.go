@@ -118,7 +118,7 @@ func (p *failurePlayer) prepareSite(failures int) {
 	p.startAgents()
 	time.Sleep(time.Duration(p.random.IntN(60)) * time.Second)
 
-	capacity, err := p.askSurvivor().Capacity(p.ctx)
+	capacity, err := p.askSurvivor().Capacity(p.ctx, api.CapacityQuery{})
 	p.require(err)
 
 	p.before = capacity.Hosts[slices.IndexFunc(capacity.Hosts, func(l api.Loss) bool { return l.Name == p.node })].Fates

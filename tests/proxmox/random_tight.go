@@ -59,7 +59,7 @@ func (c *Cluster) varyGuests(random *rand.Rand) {
 func (s *simulation) askForCapacity(hasAgents bool) api.Capacity {
 	if hasAgents {
 		s.startAgents()
-		capacity, err := s.operator.Capacity(s.ctx)
+		capacity, err := s.operator.Capacity(s.ctx, api.CapacityQuery{})
 		if err != nil || len(capacity.Silent) > 0 {
 			s.t.Fatalf("%v; missing: %v", err, capacity.Silent)
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 func (s *simulation) checkCapacity() api.Capacity {
-	capacity, err := s.operator.Capacity(s.ctx)
+	capacity, err := s.operator.Capacity(s.ctx, api.CapacityQuery{})
 	s.failOn(err)
 	return capacity
 }

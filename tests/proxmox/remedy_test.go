@@ -108,7 +108,7 @@ func TestWhatIfKeepsTheRiskThatHAOverfillsANode(t *testing.T) {
 		s.buildSite(newFewLargeSite(judge.Basic))
 		s.startAgents()
 
-		grown, err := s.operator.CapacityIf(s.ctx, api.Scenario{GrowthPercent: 1})
+		grown, err := s.operator.Capacity(s.ctx, api.CapacityQuery{Scenario: api.Scenario{GrowthPercent: 1}})
 		s.failOn(err)
 
 		if !strings.HasPrefix(grown.Summary(), "N+1 at risk") || len(grown.ListMore()) > 0 {

@@ -151,7 +151,7 @@ func TestAgentsUseTheYearOfTheNodes(t *testing.T) {
 		s.startAgents()
 		time.Sleep(2 * time.Minute)
 
-		c, err := s.operator.Capacity(s.ctx)
+		c, err := s.operator.Capacity(s.ctx, api.CapacityQuery{})
 		s.failOn(err)
 		if c.Runway.HistoryDays < 350 || !c.Runway.HasGrowth() {
 			t.Error(c.Runway.Explain())

@@ -85,7 +85,7 @@ func TestChurnCausesOnePlanInFiveMinutes(t *testing.T) {
 		var mu sync.Mutex
 		plans := map[string]bool{}
 		s.network.Intercept(func(_ context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
-			if call.Method == "plan-snapshot" {
+			if call.Method == "sheet-planning" {
 				mu.Lock()
 				plans[fmt.Sprint(call.From, " at ", time.Now().Format(time.TimeOnly))] = true
 				mu.Unlock()

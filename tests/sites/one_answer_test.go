@@ -72,7 +72,7 @@ func TestSlotsAgreeWithTheWhatIfBesideNightlyBackups(t *testing.T) {
 		}
 		more := Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil).More[1].WithoutHost
 		for _, count := range []int{more, more + 1} {
-			c, err := s.Hosts[0].NewOperatorClient().CapacityIf(s.T.Context(), api.Scenario{AddVMs: count, VMLike: "hv1-app1"})
+			c, err := s.Hosts[0].NewOperatorClient().Capacity(s.T.Context(), api.CapacityQuery{Scenario: api.Scenario{AddVMs: count, VMLike: "hv1-app1"}})
 			if err != nil || c.Fits != (count == more) {
 				s.T.Errorf("%d more VMs are said to fit, and with %d: %s, %v", more, count, formatJSON(c.Hosts), err)
 			}

@@ -11,7 +11,7 @@ import (
 	"headroom/mesh"
 )
 
-// stallingMesh lets the requests for snapshots wait until they are cancelled.
+// stallingMesh lets the requests for reports wait until they are cancelled.
 type stallingMesh struct {
 	agent.Mesh
 	isStalled *atomic.Bool
@@ -19,7 +19,7 @@ type stallingMesh struct {
 }
 
 func (m stallingMesh) Call(ctx context.Context, to mesh.HostID, method string, body []byte) ([]byte, error) {
-	if method == "plan-snapshot" && m.isStalled.Load() {
+	if method == "sheet-planning" && m.isStalled.Load() {
 		m.waiting.Add(1)
 		defer m.waiting.Add(-1)
 

@@ -120,7 +120,7 @@ func TestStepIsOnlyTakenByItsSource(t *testing.T) {
 
 func TestPlanLeavesOutHostsThatCannotTakePart(t *testing.T) {
 	runWithEmptyHosts(t, func(s *Site, _ api.ClusterPlan) {
-		s.Hosts[2].node.RemoveHandler("plan-snapshot")
+		s.Hosts[2].node.RemoveHandler("sheet-planning")
 		degraded := s.AddHost(newQuietHost(4, 1, 4))
 		time.Sleep(20 * time.Second)
 		s.World.SetDown(degraded.Name, true)

@@ -119,6 +119,7 @@ func (h *Host) open() (err error) {
 		Self:           self,
 		Audit:          records.Audit{Store: store},
 		Own:            own,
+		ReadConditions: func() capacity.Conditions { return capacity.Conditions{} },
 		PoolSpace:      func(context.Context, planner.Need) ([]driver.PoolSpace, error) { return nil, nil },
 		AwaitLeases:    func(context.Context) error { return nil },
 		RememberRepair: func([]api.PlanMove) {},

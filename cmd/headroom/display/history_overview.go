@@ -117,6 +117,7 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 	if len(doubts)+len(c.Verdict.ListUnknowns()) == 0 {
 		o.addSpareHosts(c)
 	}
+	o.State = append(o.State, describeAge(c.AgeS)...)
 	return o
 }
 
@@ -206,7 +207,7 @@ func (o *Overview) addRunway(c *api.Capacity) {
 
 // addSpareHosts advises giving up no host while the load grows.
 func (o *Overview) addSpareHosts(c *api.Capacity) {
-	if c.Surplus != nil && c.Surplus.HostHours > 0 && c.HasFailover() && (c.Runway == nil || !c.Runway.HasGrowth()) {
+	if c.Surplus != nil && c.Surplus.HostHours > 0 && c.MayAdviseSpareHosts() {
 		o.addStep(urgentSaving, c.Surplus.Explain(0)[0]+" `headroom capacity -v` has the conditions.")
 	}
 }

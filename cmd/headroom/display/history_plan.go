@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/internal/names"
 	"headroom/internal/units"
 )
 
@@ -180,12 +181,30 @@ func listPlanNotes(p *api.ClusterPlan) (notes []string) {
 		}
 	}
 	for _, h := range p.Missing {
-		notes = append(notes, fmt.Sprintf("%s is not part of the plan: %s.", h.Host, h.Problem))
+		if h.Reason != api.MissingTooOld {
+			notes = append(notes, fmt.Sprintf("%s is not part of the plan: %s.", h.Host, h.Problem))
+		}
 	}
+	notes = append(notes, DescribeIncompletePlan(p)...)
 	if p.IsTruncated {
 		notes = append(notes, "The search has reached its limit. Apply these steps, and then plan again.")
 	}
-	return notes
+	return append(notes, describeAge(p.AgeS)...)
+}
+
+// DescribeIncompletePlan returns a sentence if the agents of some hosts are too old to take part. p may be nil.
+func DescribeIncompletePlan(p *api.ClusterPlan) []string {
+	var older []string
+	for i := 0; p != nil && i < len(p.Missing); i++ {
+		if p.Missing[i].Reason == api.MissingTooOld {
+			older = append(older, p.Missing[i].Host)
+		}
+	}
+
+	if len(older) == 0 {
+		return nil
+	}
+	return []string{"The cluster's plan is incomplete until headroom is upgraded on " + names.ListFew(older) + "."}
 }
 
 // describeQuietSteps names the earliest end of the quiet hours that hold back steps; empty: none do.

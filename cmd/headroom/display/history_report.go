@@ -215,6 +215,7 @@ func (r *Report) addPlan(a *api.Assessment) []Table {
 		r.Notes = append(r.Notes, "The cluster's plan is missing: "+a.PlanProblem+".")
 	}
 	if !AwaitsOperator(a.Plan) {
+		r.Notes = append(r.Notes, DescribeIncompletePlan(a.Plan)...)
 		return nil
 	}
 	plan := DescribePlan(a.Plan)

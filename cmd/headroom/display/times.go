@@ -55,6 +55,14 @@ func Clock(t, now time.Time) string {
 	return t.Local().Format("Mon 15:04")
 }
 
+// describeAge returns a sentence for an answer whose survey is a minute old or older, and else none.
+func describeAge(ageS float64) []string {
+	if minutes := int(ageS / time.Minute.Seconds()); minutes > 0 {
+		return []string{fmt.Sprintf("This is based on the demand of %s ago.", Count(minutes, "minute"))}
+	}
+	return nil
+}
+
 // QuietWait says until when quiet hours hold back mode auto, as a clause.
 func QuietWait(until time.Time) string { return blocker.DescribeQuietWait(Clock(until, time.Now())) }
 

@@ -2,6 +2,8 @@ package ui
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -13,15 +15,13 @@ const (
 	hourLifetime    = 10 * time.Second
 	historyLifetime = time.Minute
 	sizesLifetime   = 5 * time.Minute
-	rulesLifetime   = 30 * time.Second
 )
 
 // recentAnswers are shared by all pages and browsers.
 type recentAnswers struct {
 	loads     recentCache[string, api.Loads]
 	incidents recentCache[incidentQuery, api.IncidentList]
-	sizes     recentCache[struct{}, api.SizeFindings]
-	rules     recentCache[struct{}, api.RuleReport]
+	sizes     recentCache[string, api.SizeFindings]
 }
 
 type incidentQuery struct {
@@ -50,9 +50,21 @@ func (s *Server) askIncidents(vm string, back time.Duration) *answer[api.Inciden
 	})
 }
 
-func (s *Server) askSizes() *answer[api.SizeFindings] {
-	return s.recent.sizes.findOrLoad(struct{}{}, sizesLifetime, func(ctx context.Context) (api.SizeFindings, error) {
-		found, err := s.opts.Client.SizeFindings(ctx)
+// maxNamedGuests is how many UUIDs fit into a request.
+const maxNamedGuests = 128
+
+// askSizes takes the UUIDs of the guests that a page shows, or nil for all.
+func (s *Server) askSizes(vms []string) *answer[api.SizeFindings] {
+	switch {
+	case len(vms) > maxNamedGuests:
+		vms = nil
+	case vms != nil && len(vms) == 0:
+		return startAnswer(func(context.Context) (api.SizeFindings, error) { return api.SizeFindings{}, nil })
+	}
+
+	key := strings.Join(slices.Sorted(slices.Values(vms)), " ")
+	return s.recent.sizes.findOrLoad(key, sizesLifetime, func(ctx context.Context) (api.SizeFindings, error) {
+		found, err := s.opts.Client.SizeFindings(ctx, vms)
 		return found, markPartial(found.Missing, err)
 	})
 }
@@ -68,7 +80,7 @@ func awaitSizes(ctx context.Context, sizes *answer[api.SizeFindings]) (map[strin
 }
 
 func (s *Server) askRules() *answer[api.RuleReport] {
-	return s.recent.rules.findOrLoad(struct{}{}, rulesLifetime, func(ctx context.Context) (api.RuleReport, error) {
+	return startAnswer(func(ctx context.Context) (api.RuleReport, error) {
 		return s.opts.Client.CheckRules(ctx, "")
 	})
 }

@@ -116,9 +116,5 @@ func (s *Server) sharePage(show pageFunc) pageFunc {
 // forgetAnswers makes the next pages show what an action has changed.
 func (s *Server) forgetAnswers() {
 	s.clusters.forget()
-	s.capacity.forget()
-	s.reports.forget()
-	s.plans.forgetPlan()
-	s.recent.rules.forget()
 	s.shown.forget()
 }

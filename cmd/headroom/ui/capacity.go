@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"headroom/agent/api"
@@ -19,42 +18,15 @@ import (
 	"headroom/internal/verdict"
 )
 
-const (
-	// capacityPageTime is how long an answer is shown again while the page refreshes itself.
-	capacityPageTime = 30 * time.Second
-	// With more hosts than fewHosts, the search for spare ones can take seconds.
-	fewHosts = 12
-)
+// With more hosts than fewHosts, the search for spare ones can take seconds.
+const fewHosts = 12
 
-// capacityScope says whether a page waits for the spare hosts.
-type capacityScope int
-
-const (
-	withSpareHosts capacityScope = iota
-	spareHostsFollow
-)
-
-func (s *Server) chooseCapacityScope(r *http.Request, c *api.Cluster) capacityScope {
+// chooseSpareHosts lets the first view of a large cluster leave them to its first update.
+func (s *Server) chooseSpareHosts(r *http.Request, c *api.Cluster) (api.SpareHostScope, gap) {
 	if isFirstView(r) && len(c.Hosts) > fewHosts && s.assessment == nil {
-		return spareHostsFollow
+		return api.SpareHostsNever, newGap("The search for spare hosts", errPending)
 	}
-	return withSpareHosts
-}
-
-// askCapacity returns a gap for what the scope leaves out.
-func (scope capacityScope) askCapacity(ctx context.Context, client *api.Client) (api.Capacity, gap, error) {
-	if scope == withSpareHosts {
-		capacity, err := client.Capacity(ctx)
-		return capacity, gap{}, err
-	}
-
-	capacity, err := client.CheckFailover(ctx)
-	return capacity, newGap("The search for spare hosts", errPending), err
-}
-
-// needsNewAnswer reports whether an answer with a gap is too little for the scope.
-func (scope capacityScope) needsNewAnswer(spareHosts gap) bool {
-	return scope == withSpareHosts && spareHosts.IsPending
+	return api.SpareHostsAlways, gap{}
 }
 
 // capacitySnapshot is the cluster at one moment, as it is or after the change of a what-if.
@@ -115,78 +87,37 @@ type reservationLine struct {
 	Actions []action
 }
 
-// census tells that an answer about the whole cluster is outdated, however young it is.
-type census struct{ hosts, answering, guests int }
+func (s *Server) loadCapacity(r *http.Request, c *api.Cluster) (snapshot capacitySnapshot, err error) {
+	var query api.CapacityQuery
+	query.SpareHosts, snapshot.SpareHosts = s.chooseSpareHosts(r, c)
 
-func takeCensus(c *api.Cluster) census {
-	counts := census{hosts: len(c.Hosts)}
-	for _, h := range c.Hosts {
-		if h.Overview != nil {
-			counts.answering++
-			counts.guests += h.Overview.CountGuests()
-		}
-	}
-	return counts
-}
-
-// capacityCache keeps the last snapshot, for which all hosts were asked several times.
-type capacityCache struct {
-	mu       sync.Mutex // held while the agent asks the hosts
-	at       time.Time
-	census   census
-	scenario string
-	snapshot capacitySnapshot
-}
-
-// forget makes the next page ask all hosts.
-func (c *capacityCache) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.at = time.Time{}
-}
-
-func (s *Server) loadCapacity(r *http.Request, c *api.Cluster) (capacitySnapshot, error) {
-	scope, kept := s.chooseCapacityScope(r, c), &s.capacity
-	scenario, errForm := readScenario(r.URL.Query())
-	asked := fmt.Sprint(scenario.Query().Encode(), errForm)
-
-	kept.mu.Lock()
-	defer kept.mu.Unlock()
-	isCurrent := time.Since(kept.at) <= capacityPageTime && kept.census == takeCensus(c)
-	if isCurrent && kept.scenario == asked && !scope.needsNewAnswer(kept.snapshot.SpareHosts) {
-		return kept.snapshot, nil
-	}
-
-	var snapshot capacitySnapshot
-	if err := snapshot.askCapacity(r.Context(), s.opts.Client, scope, scenario, errForm); err != nil {
+	if err := snapshot.askCapacity(r, s.opts.Client, query); err != nil {
 		return snapshot, err
 	}
 	verdict.CompleteCapacity(&snapshot.Capacity)
 
-	if s.assessment == nil {
-		reservations, err := s.opts.Client.Reservations(r.Context())
-		if err != nil {
-			return snapshot, err
-		}
-		snapshot.Reservations = reservations.Items
+	if s.assessment != nil {
+		return snapshot, nil
 	}
 
-	kept.at, kept.census, kept.scenario, kept.snapshot = time.Now(), takeCensus(c), asked, snapshot
-	return snapshot, nil
+	reservations, err := s.opts.Client.Reservations(r.Context())
+	snapshot.Reservations = reservations.Items
+	return snapshot, err
 }
 
 // askCapacity answers the what-if form. If that is empty or fails, it asks about the cluster as it is.
-func (v *capacitySnapshot) askCapacity(ctx context.Context, client *api.Client, scope capacityScope, scenario api.Scenario, errForm error) error {
-	err := errForm
+func (v *capacitySnapshot) askCapacity(r *http.Request, client *api.Client, query api.CapacityQuery) error {
+	scenario, err := readScenario(r.URL.Query())
 	if err == nil && !scenario.IsZero() {
-		if v.Capacity, err = client.CapacityIf(ctx, scenario); err == nil {
+		whatIf := api.CapacityQuery{Scenario: scenario, SpareHosts: query.SpareHosts}
+		if v.Capacity, err = client.Capacity(r.Context(), whatIf); err == nil {
 			return nil
 		}
 	}
 	if err != nil {
 		v.ScenarioProblem = actions.DescribeError(err)
 	}
-	v.Capacity, v.SpareHosts, err = scope.askCapacity(ctx, client)
+	v.Capacity, err = client.Capacity(r.Context(), query)
 	return err
 }
 

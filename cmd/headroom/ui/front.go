@@ -58,7 +58,7 @@ type clusterBody struct {
 
 func (s *Server) showCluster(r *http.Request) (page, error) {
 	period := s.chooseIncidentPeriod()
-	incidents, sizes := s.askIncidents("", period.back), s.askSizes()
+	incidents, sizes := s.askIncidents("", period.back), s.askSizes(nil)
 	c, err := s.loadCluster(r.Context())
 	if err != nil {
 		return page{}, err

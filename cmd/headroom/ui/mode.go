@@ -54,8 +54,7 @@ type autoPreview struct {
 func (s *Server) previewAuto(ctx context.Context) *autoPreview {
 	const maxCards = 10
 	preview := &autoPreview{Terraform: api.TerraformHint}
-	s.plans.forgetPlan()
-	plan, err := s.plans.loadPlan(ctx, s.opts.Client)
+	plan, err := s.opts.Client.ClusterPlan(ctx)
 	if err != nil {
 		preview.Gap = gap{Text: "The plan is missing: " + actions.DescribeError(err) + "."}
 		preview.facts = []string{"no plan"}

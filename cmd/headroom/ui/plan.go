@@ -1,21 +1,15 @@
 package ui
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
-	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/actions"
 	"headroom/cmd/headroom/display"
 	"headroom/internal/names"
 )
-
-// planPageTime is how long a plan is shown before it is computed again.
-const planPageTime = 30 * time.Second
 
 // planBody is what the page of the plan shows.
 type planBody struct {
@@ -24,44 +18,6 @@ type planBody struct {
 	Load     *loadView
 	ApplyAll []action
 	Progress progress
-}
-
-// planState has the latest plan.
-type planState struct {
-	loading  sync.Mutex // held while the agent computes; taken before mu
-	mu       sync.Mutex
-	plan     api.ClusterPlan
-	loadedAt time.Time
-	changes  int // counts the calls of forgetPlan
-}
-
-func (p *planState) loadPlan(ctx context.Context, client *api.Client) (api.ClusterPlan, error) {
-	p.loading.Lock()
-	defer p.loading.Unlock()
-	p.mu.Lock()
-	plan, isCurrent, changes := p.plan, time.Since(p.loadedAt) < planPageTime, p.changes
-	p.mu.Unlock()
-	if isCurrent {
-		return plan, nil
-	}
-	plan, err := client.ClusterPlan(ctx)
-	if err != nil {
-		return plan, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.changes == changes {
-		p.plan, p.loadedAt = plan, time.Now()
-	}
-	return plan, nil
-}
-
-// forgetPlan also forgets a plan that is being computed.
-func (p *planState) forgetPlan() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.loadedAt = time.Time{}
-	p.changes++
 }
 
 func listMigrationCells(m api.PlanMove) []string {
@@ -82,7 +38,7 @@ func (s *Server) showPlan(r *http.Request) (page, error) {
 	if body.Progress = s.approval.describeProgress(s.findSession(r)); body.Progress.Token != "" {
 		return out, nil
 	}
-	plan, err := s.plans.loadPlan(r.Context(), s.opts.Client)
+	plan, err := s.opts.Client.ClusterPlan(r.Context())
 	if err != nil {
 		return page{}, err
 	}

@@ -49,9 +49,6 @@ type Server struct {
 	shown    cache[pageKey, page]
 	drains   rebootChecks
 	recent   recentAnswers
-	reports  reportCache
-	capacity capacityCache
-	plans    planState
 }
 
 // pageTimeout allows for the plan of a large cluster, which takes longest.

@@ -34,14 +34,12 @@ func (a *largeAgent) ListReservations(context.Context) (api.Reservations, error)
 	return api.Reservations{}, nil
 }
 
-func (a *largeAgent) CheckFailover(context.Context) (api.Capacity, error) {
-	return api.Capacity{Fits: true, Hosts: []api.Loss{{Name: "hv0", Fits: true}, {Name: "hv1", Fits: true}}}, nil
-}
-
-func (a *largeAgent) Capacity(ctx context.Context) (api.Capacity, error) {
-	c, err := a.CheckFailover(ctx)
-	c.Surplus = &api.Surplus{Always: []string{"hv7"}, HostHours: 168}
-	return c, err
+func (a *largeAgent) Capacity(_ context.Context, query api.CapacityQuery) (api.Capacity, error) {
+	c := api.Capacity{Fits: true, Hosts: []api.Loss{{Name: "hv0", Fits: true}, {Name: "hv1", Fits: true}}}
+	if query.SpareHosts.Includes(&c) {
+		c.Surplus = &api.Surplus{Always: []string{"hv7"}, HostHours: 168}
+	}
+	return c, nil
 }
 
 func TestSpareHostsOfALargeClusterFollowThePage(t *testing.T) {

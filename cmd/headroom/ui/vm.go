@@ -82,7 +82,7 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 // addHistory adds the incidents, the findings, the rules and the chart.
 func (s *Server) addHistory(ctx context.Context, body *vmBody, c *api.Cluster, query url.Values) {
 	vm, period := &body.VM, s.chooseIncidentPeriod()
-	own, all, sizes, rules := s.askIncidents(vm.ID, period.back), s.askIncidents("", period.back), s.askSizes(), s.askRules()
+	own, all, sizes, rules := s.askIncidents(vm.ID, period.back), s.askIncidents("", period.back), s.askSizes([]string{vm.ID}), s.askRules()
 	body.Incidents = s.awaitIncidents(ctx, own, vm.Name, period, vmIncidents)
 	findings, withoutSizes := awaitSizes(ctx, sizes)
 

@@ -40,8 +40,13 @@ type vmTable struct {
 }
 
 func (s *Server) newVMTable(ctx context.Context, guests []display.PlacedVM) vmTable {
+	ids := make([]string, len(guests))
+	for i := range guests {
+		ids[i] = guests[i].ID
+	}
+
 	period := s.chooseIncidentPeriod()
-	incidents, sizes := s.askIncidents("", period.back), s.askSizes()
+	incidents, sizes := s.askIncidents("", period.back), s.askSizes(ids)
 	list, errIncidents := incidents.await(ctx)
 	labels, withoutSizes := awaitSizes(ctx, sizes)
 	t := vmTable{Period: period.Text, incidents: list.Incidents, Gaps: []gap{newGap("The list of incidents", errIncidents), withoutSizes}}

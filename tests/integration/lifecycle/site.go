@@ -149,7 +149,7 @@ func (s *Site) MoveToOtherSubnet() {
 // CheckWhole fails unless each host gets capacity reports from exactly the site's hosts.
 func (s *Site) CheckWhole() error {
 	for _, m := range s.Hosts {
-		capacity, err := m.Client.Capacity(s.t.Context())
+		capacity, err := m.Client.Capacity(s.t.Context(), api.CapacityQuery{})
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
 		}

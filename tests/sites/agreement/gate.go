@@ -153,7 +153,7 @@ func (j *judge) comparePreviews(host string) {
 func (j *judge) compareDrainVerdict(host string) {
 	client := j.cluster.Connect(host)
 	plan, err := client.PreviewDrain(j.ctx, api.DrainRequest{})
-	capacity, _ := client.Capacity(j.ctx) // an error is no verdict
+	capacity, _ := client.Capacity(j.ctx, api.CapacityQuery{}) // an error is no verdict
 
 	i := slices.IndexFunc(capacity.Hosts, func(loss api.Loss) bool { return loss.Name == host && loss.Drain != nil })
 	if i < 0 {
@@ -243,7 +243,7 @@ func (j *judge) comparePlacement(host string) {
 func (j *judge) compareFailover(hosts []string) {
 	first := map[string]answer{}
 	for _, asked := range hosts {
-		capacity, _ := j.cluster.Connect(asked).Capacity(j.ctx) // an error is no verdict
+		capacity, _ := j.cluster.Connect(asked).Capacity(j.ctx, api.CapacityQuery{}) // an error is no verdict
 
 		for _, loss := range capacity.Hosts {
 			for _, guest := range j.listGuestsOn(loss.Name) {
