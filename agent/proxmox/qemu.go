@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/platform"
 	"headroom/agent/safety"
+	"headroom/internal/version"
 )
 
 // isEmulated reports whether a VM runs without KVM. For another architecture, that is the default. A node with arm64
@@ -49,7 +50,7 @@ func (d *details) checkQEMU(dom *platform.Domain, isReplicated bool) {
 	}
 
 	if isEmulated(d.config) { // Proxmox VE sets memory in MiB, so no size avoids the fault
-		safety.CheckEmulation(dom, safety.Emulation{QEMU: safety.ParseVersion(d.qemuVersion)})
+		safety.CheckEmulation(dom, safety.Emulation{QEMU: version.Parse(d.qemuVersion)})
 	}
 
 	build := safety.ParseQEMUBuild(d.qemuVersion)

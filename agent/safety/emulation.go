@@ -3,6 +3,7 @@ package safety
 import (
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/version"
 )
 
 // QEMU's emulator, TCG, notes a write to a page only if its TLB marks that page as clean. A migration clears the dirty
@@ -11,7 +12,7 @@ import (
 //
 // QEMU's commit 03bfc2188f corrects cpu_physical_memory_sync_dirty_bitmap for 9.0. No stable release of an earlier
 // version is known to have it, and 7.2.22 has the fault.
-var firstSafeEmulator = Version{9, 0}
+var firstSafeEmulator = version.Number{9, 0}
 
 // fastPathKiB is 64 pages.
 const fastPathKiB = 256
@@ -19,7 +20,7 @@ const fastPathKiB = 256
 // Emulation describes the process of a guest that runs without KVM.
 type Emulation struct {
 	// QEMU is the version of that process or a lower bound, and not that of the installed package.
-	QEMU Version
+	QEMU version.Number
 	// MemoryKiB is 0 if it is not known.
 	MemoryKiB int64
 }
@@ -36,7 +37,7 @@ func CheckEmulation(dom *platform.Domain, e Emulation) {
 	}
 
 	text := "it runs without KVM, and QEMU before %s would corrupt its memory in a live migration"
-	if e.QEMU == (Version{}) {
+	if e.QEMU == (version.Number{}) {
 		text += "; the version of its QEMU is not known"
 	}
 

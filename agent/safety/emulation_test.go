@@ -5,19 +5,20 @@ import (
 
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/version"
 )
 
 func TestOnlyAnOldEmulatorKeepsItsGuest(t *testing.T) {
 	const gib = 1 << 20
 
 	for emulation, isBlocked := range map[Emulation]bool{
-		{QEMU: Version{7, 2}, MemoryKiB: gib}:       true,
-		{QEMU: Version{8, 2}, MemoryKiB: gib + 256}: true,
-		{QEMU: Version{8, 2}}:                       true,
-		{MemoryKiB: gib}:                            true,
-		{QEMU: Version{7, 2}, MemoryKiB: gib + 8}:   false,
-		{QEMU: Version{9, 0}, MemoryKiB: gib}:       false,
-		{QEMU: Version{10, 0}}:                      false,
+		{QEMU: version.Number{7, 2}, MemoryKiB: gib}:       true,
+		{QEMU: version.Number{8, 2}, MemoryKiB: gib + 256}: true,
+		{QEMU: version.Number{8, 2}}:                       true,
+		{MemoryKiB: gib}:                                   true,
+		{QEMU: version.Number{7, 2}, MemoryKiB: gib + 8}:   false,
+		{QEMU: version.Number{9, 0}, MemoryKiB: gib}:       false,
+		{QEMU: version.Number{10, 0}}:                      false,
 	} {
 		dom := platform.Domain{}
 		CheckEmulation(&dom, emulation)

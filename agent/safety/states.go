@@ -3,8 +3,9 @@ package safety
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
+
+	"headroom/internal/version"
 )
 
 // GuestState is the run state of a guest. A driver passes a state that has no constant by its platform's name for it.
@@ -21,41 +22,24 @@ const (
 	Crashed  GuestState = "crashed" // with its process preserved
 )
 
-// Version is a major and a minor version. The zero value means unknown, and is older than all others.
-type Version [2]int
-
-// ParseVersion reads the beginning of a text such as "11.3.0".
-func ParseVersion(text string) Version {
-	var v Version
-	if _, err := fmt.Sscanf(text, "%d.%d", &v[0], &v[1]); err != nil {
-		return Version{}
-	}
-	return v
-}
-
 // ParseMachineVersion returns the oldest QEMU that has a machine type such as "pc-q35-10.0". The types of
 // distributions count only from QEMU 10.0 on.
-func ParseMachineVersion(machine string) Version {
+func ParseMachineVersion(machine string) version.Number {
 	name := machine[strings.LastIndex(machine, "-")+1:]
 	release, isRHEL := strings.CutPrefix(name, "rhel")
 
-	if isRHEL && !ParseVersion(release).IsBefore(Version{10, 2}) || name == "questing" || name == "resolute" {
-		return Version{10, 0}
+	if isRHEL && !version.Parse(release).IsBefore(version.Number{10, 2}) || name == "questing" || name == "resolute" {
+		return version.Number{10, 0}
 	}
-	return ParseVersion(name)
+	return version.Parse(name)
 }
-
-func (v Version) String() string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
-
-// IsBefore reports whether v is the older version.
-func (v Version) IsBefore(other Version) bool { return slices.Compare(v[:], other[:]) < 0 }
 
 // Versions are those of the software that runs a guest.
 type Versions struct {
-	Libvirt Version
+	Libvirt version.Number
 	// Machine is the version of QEMU's machine type. Unlike the installed version, it is a lower bound for the
 	// guest's present process and for every destination.
-	Machine Version
+	Machine version.Number
 }
 
 // stateRule says whether guests in one state migrate.
@@ -82,7 +66,7 @@ var (
 		Running: {isTested: true},
 		ShutOff: {isTested: true},
 		// The images of a VM that arrives paused stay inactive, and an older QEMU crashes at its next migration.
-		Paused:   {isTested: true, since: Versions{Libvirt: Version{11, 3}, Machine: Version{10, 0}}, remedy: virshResume},
+		Paused:   {isTested: true, since: Versions{Libvirt: version.Number{11, 3}, Machine: version.Number{10, 0}}, remedy: virshResume},
 		IOError:  {remedy: "repair its storage, and " + virshResume},
 		Halted:   {remedy: virshResume},
 		Sleeping: {remedy: virshWake}, // its migration can hang, and cannot be cancelled then

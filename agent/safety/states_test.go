@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"headroom/internal/version"
 )
 
 func TestOnlyTestedStatesMigrate(t *testing.T) {
@@ -23,7 +25,7 @@ func TestOnlyTestedStatesMigrate(t *testing.T) {
 		{NewManagerStates(nil), "in the state colo", "", "", "try again"},
 		{NewManagerStates(map[GuestState]string{Paused: "thaw GUEST"}), Paused, "", "", "thaw web"},
 	} {
-		err := c.table.Check(c.state, Versions{Libvirt: ParseVersion(c.libvirt), Machine: ParseVersion(c.machine)}, "web")
+		err := c.table.Check(c.state, Versions{Libvirt: version.Parse(c.libvirt), Machine: version.Parse(c.machine)}, "web")
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s with libvirt %q and machine %q: got %v, want %s", c.state, c.libvirt, c.machine, err, c.want)
 		}

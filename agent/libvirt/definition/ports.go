@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"headroom/agent/safety"
+	"headroom/internal/version"
 )
 
 // checkPort judges a character device, such as a serial port or a channel.
@@ -18,7 +19,7 @@ func checkPort(w *inspection, port *node) {
 	case "dev": // see portPath
 	case "qemu-vdagent":
 		machine := safety.ParseMachineVersion(w.domain.child("os").child("type").attribute("machine"))
-		if machine.IsBefore(safety.Version{10, 1}) {
+		if machine.IsBefore(version.Number{10, 1}) {
 			w.blockLive("QEMU migrates a qemu-vdagent channel only from machine type 10.1 on: remove it (virsh edit), and restart the VM")
 		}
 	case "tcp", "udp":

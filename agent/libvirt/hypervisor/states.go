@@ -7,6 +7,7 @@ import (
 	"headroom/agent/safety"
 	"headroom/internal/blocker"
 	"headroom/internal/shell"
+	"headroom/internal/version"
 )
 
 // checkState keeps a VM on this host unless its state is known to survive a migration.
@@ -15,7 +16,7 @@ func (d *Libvirt) checkState(ctx context.Context, dom *platform.Domain) {
 	var has safety.Versions
 	if state != safety.Running {
 		info, _ := d.HostInfo(ctx) // an unknown version counts as too old
-		has.Libvirt = safety.ParseVersion(info.Version)
+		has.Libvirt = version.Parse(info.Version)
 		has.Machine = safety.ParseMachineVersion(dom.MachineType)
 	}
 	if err := d.dialect.states.Check(state, has, shell.QuoteGuest(dom.Name, dom.ID)); err != nil {
@@ -34,7 +35,7 @@ func (d *Libvirt) inspectEmulation(dom *platform.Domain) safety.Emulation {
 		MemoryKiB: d.pids.ReadMemoryKiB(dom.PID),
 	}
 	if emulation.LosesWrites() {
-		emulation.QEMU = safety.ParseVersion(d.findQEMUVersion(dom))
+		emulation.QEMU = version.Parse(d.findQEMUVersion(dom))
 	}
 	return emulation
 }
