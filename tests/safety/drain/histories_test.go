@@ -12,6 +12,7 @@ import (
 	"headroom/tests/e2e/storage"
 	"headroom/tests/lab/labtest"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 )
 
 var seedBlock = flag.Uint64("seed", 0, "take the seeds of the histories from the block with this `number`")
@@ -55,7 +56,7 @@ func playHistories(t *testing.T, firstSeed uint64, count int, checkCoverage func
 	requireSharedStorage(t)
 
 	sites, err := storage.StartSites(t.Context(), "", historyLanes)
-	must(t, err)
+	testutil.Must(t, err)
 	labtest.Cleanup(t, sites.Stop)
 
 	var mu sync.Mutex

@@ -7,6 +7,7 @@ import (
 
 	"headroom/tests/e2e/parity"
 	"headroom/tests/lab/labtest"
+	"headroom/tests/testutil"
 )
 
 // parityBatch is how many VMs share one start of the agents.
@@ -33,7 +34,7 @@ func TestParity(t *testing.T) {
 			}
 
 			t.Log(outcome)
-			must(t, c.CheckOutcome(outcome))
+			testutil.Must(t, c.CheckOutcome(outcome))
 		})
 	}
 
@@ -56,15 +57,15 @@ func startParitySite(t *testing.T) *parity.Site {
 
 	for _, h := range c.Lab.Hosts() {
 		_, err := h.Exec(ctx, "find", "/etc/libvirt/hooks", "-type", "f", "-delete")
-		must(t, err)
+		testutil.Must(t, err)
 	}
 
 	version, err := c.Lab.Host(0).Virsh(ctx, "--version")
-	must(t, err)
+	testutil.Must(t, err)
 	t.Log("libvirt", version)
 
 	hosts, err := parity.NewSite(ctx, c)
-	must(t, err)
+	testutil.Must(t, err)
 
 	return hosts
 }

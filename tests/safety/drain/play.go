@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headroom/tests/lab/labtest"
+	"headroom/tests/testutil"
 )
 
 // scenario is one case: some VMs, and what happens to them. Afterwards each VM is verified, wherever it is.
@@ -76,21 +77,13 @@ func (s *site) play(t *testing.T, c *scenario) {
 	})
 
 	ctx := t.Context()
-	must(t, s.restartAgents(ctx, c.settings))
-	must(t, p.forEachVM(ctx, (*vm).create))
+	testutil.Must(t, s.restartAgents(ctx, c.settings))
+	testutil.Must(t, p.forEachVM(ctx, (*vm).create))
 
 	if err := p.runSteps(ctx, c.steps); err != nil {
 		t.Error(err)
 	}
 	p.checkVMs(ctx, (*vm).verify)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (p *play) forEachVM(ctx context.Context, do func(*vm, context.Context) error) error {

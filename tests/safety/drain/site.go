@@ -14,6 +14,7 @@ import (
 	"headroom/tests/lab/cluster"
 	"headroom/tests/lab/faults"
 	"headroom/tests/lab/labtest"
+	"headroom/tests/testutil"
 )
 
 // host is the number of a host in the lab.
@@ -57,11 +58,11 @@ func startSite(t *testing.T) *site {
 	ctx := t.Context()
 
 	c, err := labtest.Up(ctx, labtest.Options{Hosts: len(bothHosts)})
-	must(t, err)
+	testutil.Must(t, err)
 
 	s := &site{lab: c.Lab, cluster: c}
-	must(t, s.lab.ShareStorage(ctx, s.lab.Host(0)))
-	must(t, s.createStorage(ctx))
+	testutil.Must(t, s.lab.ShareStorage(ctx, s.lab.Host(0)))
+	testutil.Must(t, s.createStorage(ctx))
 
 	return s
 }

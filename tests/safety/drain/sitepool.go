@@ -7,6 +7,7 @@ import (
 
 	"headroom/tests/lab"
 	"headroom/tests/lab/labtest"
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -32,7 +33,7 @@ func newSitePool(t *testing.T) *sitePool {
 
 	t.Cleanup(func() {
 		for _, s := range pool.free {
-			must(t, labtest.Down(s.cluster))
+			testutil.Must(t, labtest.Down(s.cluster))
 		}
 	})
 
@@ -54,7 +55,7 @@ func (p *sitePool) acquire(t *testing.T) *site {
 		}
 
 		labtest.ShowLogs(t, s.cluster)
-		must(t, labtest.Down(s.cluster))
+		testutil.Must(t, labtest.Down(s.cluster))
 	})
 
 	return s

@@ -9,6 +9,7 @@ import (
 	"headroom/tests/lab/labtest"
 	"headroom/tests/machines"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -21,7 +22,7 @@ func startPair(t *testing.T) *pair {
 
 	p := &pair{release: machines.Release(*incusRelease)}
 	labtest.Cleanup(t, p.stopMachines)
-	must(t, p.replaceMachines(t.Context()))
+	testutil.Must(t, p.replaceMachines(t.Context()))
 
 	return p
 }
@@ -34,13 +35,13 @@ func TestIncusOperation(t *testing.T) {
 	t.Run("the commands of every platform work", p.checkCommands)
 	t.Run("a busy container is demand", p.checkContainer)
 
-	must(t, p.avoidFirstCPU(t.Context()))
+	testutil.Must(t, p.avoidFirstCPU(t.Context()))
 
 	for _, s := range settings {
 		hasPassed := t.Run(s.name, func(t *testing.T) {
 			output, err := p.from.Run(t.Context(), "other="+p.to.Name()+"; "+scriptHead+s.script)
 			t.Log(output)
-			must(t, err)
+			testutil.Must(t, err)
 		})
 		if !hasPassed {
 			t.Fatal("the other cases are not played, because the cluster is not as they expect it")
@@ -50,7 +51,7 @@ func TestIncusOperation(t *testing.T) {
 
 func (p *pair) checkIdleCalls(t *testing.T) {
 	own, ofOthers, err := p.countCalls(t.Context())
-	must(t, err)
+	testutil.Must(t, err)
 
 	t.Logf("%d calls are from the member's agent, and %d from the other member", own, ofOthers)
 	limit.AtMost(t, "calls in a minute", float64(own+ofOthers), maxIdleCalls)
@@ -75,13 +76,13 @@ func (p *pair) checkContainer(t *testing.T) {
 
 	ctx := t.Context()
 	before, err := p.from.Status(ctx)
-	must(t, err)
+	testutil.Must(t, err)
 
-	must(t, p.from.RunQuietly(ctx, "incus launch busy busy"+containerOptions+" && sleep 60"))
+	testutil.Must(t, p.from.RunQuietly(ctx, "incus launch busy busy"+containerOptions+" && sleep 60"))
 
 	after, err := p.from.Status(ctx)
-	must(t, err)
-	must(t, p.from.RunQuietly(ctx, "incus delete --force busy"))
+	testutil.Must(t, err)
+	testutil.Must(t, p.from.RunQuietly(ctx, "incus delete --force busy"))
 
 	limit.AtLeast(t, "added demand in cores", after.Host.DemandCores-before.Host.DemandCores, leastCores)
 }
@@ -101,8 +102,8 @@ func TestIncusAdvice(t *testing.T) {
 	ctx := t.Context()
 
 	counts, err := p.from.WaitTinyCount(ctx, p.guest, 0)
-	must(t, err)
-	must(t, p.from.RunQuietly(ctx, "incus pause "+p.guest))
+	testutil.Must(t, err)
+	testutil.Must(t, p.from.RunQuietly(ctx, "incus pause "+p.guest))
 
 	for _, c := range adviceCases {
 		var errCase error
@@ -111,7 +112,7 @@ func TestIncusAdvice(t *testing.T) {
 			errCase = p.followCase(t, c)
 			_ = p.from.RunQuietly(ctx, removeInstance) // it may be gone
 
-			must(t, errCase)
+			testutil.Must(t, errCase)
 		})
 
 		if errors.Is(errCase, errMachineLost) {
@@ -128,7 +129,7 @@ func TestIncusAdvice(t *testing.T) {
 // The faults of incusd come last, because they may leave Incus unable to go on.
 func TestIncusMigrations(t *testing.T) {
 	p := startPair(t)
-	must(t, p.avoidFirstCPU(t.Context()))
+	testutil.Must(t, p.avoidFirstCPU(t.Context()))
 
 	needsNewGuest := false
 
@@ -138,7 +139,7 @@ func TestIncusMigrations(t *testing.T) {
 		t.Run("kill "+f.String(), func(t *testing.T) {
 			if needsNewGuest {
 				err = p.replaceGuest(t.Context())
-				must(t, err)
+				testutil.Must(t, err)
 			}
 
 			needsNewGuest = f.daemon == "incus"

@@ -10,11 +10,3 @@ func TestMain(m *testing.M) { labtest.Main(m) }
 
 // maxIdleCalls is what agent/managed/README.md promises for a minute.
 const maxIdleCalls = 30
-
-func must(t *testing.T, err error) {
-	t.Helper()
-
-	if err != nil {
-		t.Fatal(err)
-	}
-}

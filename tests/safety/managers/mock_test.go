@@ -10,6 +10,7 @@ import (
 	"headroom/tests/lab/labtest"
 	"headroom/tests/proxmox"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -21,7 +22,7 @@ func startMock(t *testing.T) *proxmox.Cluster {
 	require.Available(t, require.Lab, lab.Available())
 
 	c, down, err := proxmox.Up(t.Context(), labtest.Program(t), *schemaFile)
-	must(t, err)
+	testutil.Must(t, err)
 	labtest.Cleanup(t, down)
 
 	t.Cleanup(func() {
@@ -45,7 +46,7 @@ func TestMockCalls(t *testing.T) {
 	const guests, idleTime = 100, 2 * time.Minute
 
 	calls, err := startMock(t).CountCalls(t.Context(), guests, idleTime)
-	must(t, err)
+	testutil.Must(t, err)
 
 	limit.AtMost(t, "seconds until all VMs can migrate", calls.Ready.Seconds(), maxReadySeconds)
 	limit.AtMost(t, "calls in a minute at the start", float64(calls.AtStart), maxCallsAtStart)
@@ -62,7 +63,7 @@ func TestMockCopyTimes(t *testing.T) {
 
 	sizesMiB := []int{512, 768, 384, 1024, 640}
 	copies, err := startMock(t).TimeCopies(t.Context(), sizesMiB, configuredBytesPerSecond, slowdown)
-	must(t, err)
+	testutil.Must(t, err)
 	t.Logf("%+v", copies)
 
 	for _, c := range copies[learningCopies:] {

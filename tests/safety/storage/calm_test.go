@@ -9,6 +9,7 @@ import (
 	"headroom/tests/lab"
 	"headroom/tests/lab/ceph"
 	"headroom/tests/lab/wire"
+	"headroom/tests/testutil"
 )
 
 // The first minute is silent. The writes then last for longer than a slow storage takes to be reported.
@@ -25,7 +26,7 @@ func TestHealthyStorageIsNoProblem(t *testing.T) {
 
 	s := startSite(t, 2)
 	ctx := t.Context()
-	must(t, s.StartCeph(ctx, ceph.Options{HasManager: true, BlueStoreDir: s.Lab.Host(1).Dir()}))
+	testutil.Must(t, s.StartCeph(ctx, ceph.Options{HasManager: true, BlueStoreDir: s.Lab.Host(1).Dir()}))
 
 	bootIdleGuest(t, s, 1, "idle")
 	bootWriter(t, s, 1, "paused", quietWrites)
@@ -35,15 +36,15 @@ func TestHealthyStorageIsNoProblem(t *testing.T) {
 		changing: bootIdleGuest(t, s, 0, "changing"),
 	}
 
-	must(t, s.Lab.StartLoad(ctx, site.changing, newLoad(wire.ReadDisk, 20, warmUpTime)))
+	testutil.Must(t, s.Lab.StartLoad(ctx, site.changing, newLoad(wire.ReadDisk, 20, warmUpTime)))
 	startWarmAgents(t, s, "advise")
 
 	for step := range calmSteps {
-		must(t, site.playStep(ctx, step))
+		testutil.Must(t, site.playStep(ctx, step))
 		time.Sleep(calmStep)
 
 		problems, err := s.ListStorageProblems(ctx, step%len(s.Nodes))
-		must(t, err)
+		testutil.Must(t, err)
 
 		if len(problems) > 0 {
 			t.Fatalf("in step %d, healthy storage has problems: %+v", step, problems)

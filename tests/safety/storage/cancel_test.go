@@ -9,6 +9,7 @@ import (
 	"headroom/tests/lab/ceph"
 	"headroom/tests/lab/wire"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 )
 
 // maxCancelSeconds is also the limit of the random histories. Runs have measured up to 4.1.
@@ -30,11 +31,11 @@ func TestCancellationFreesTheSource(t *testing.T) {
 
 	s := startSite(t, 3)
 	ctx := t.Context()
-	must(t, s.StartCeph(ctx, ceph.Options{}))
-	must(t, s.StartDisklessVM(ctx, 0, "next"))
+	testutil.Must(t, s.StartCeph(ctx, ceph.Options{}))
+	testutil.Must(t, s.StartDisklessVM(ctx, 0, "next"))
 
 	app := bootIdleGuest(t, s, 0, "app")
-	must(t, s.Lab.StartLoad(ctx, app, newLoad(wire.WriteDisk, quietWrites, time.Hour)))
+	testutil.Must(t, s.Lab.StartLoad(ctx, app, newLoad(wire.WriteDisk, quietWrites, time.Hour)))
 	startAgents(t, s, "advise")
 
 	for _, c := range cancellations {
@@ -43,7 +44,7 @@ func TestCancellationFreesTheSource(t *testing.T) {
 
 		t.Run(fmt.Sprintf("%s, %s", c.Phase, c.Outage), func(t *testing.T) {
 			took, err := s.TimeCancellation(t.Context(), c)
-			must(t, err)
+			testutil.Must(t, err)
 
 			limit.AtMost(t, "seconds until the next migration begins", took.Seconds(), maxCancelSeconds)
 		})

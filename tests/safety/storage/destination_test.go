@@ -5,6 +5,7 @@ import (
 
 	"headroom/tests/lab/ceph"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 )
 
 // maxRefusalSeconds is far below the five minutes for which librados tries to connect. Runs have measured up to 2.5.
@@ -16,22 +17,22 @@ func TestDestinationWithoutStorageIsRefused(t *testing.T) {
 
 	s := startSite(t, 2)
 	ctx := t.Context()
-	must(t, s.StartCeph(ctx, ceph.Options{}))
-	must(t, s.StartEmptyVM(ctx, s.Lab.Host(0), "app"))
+	testutil.Must(t, s.StartCeph(ctx, ceph.Options{}))
+	testutil.Must(t, s.StartEmptyVM(ctx, s.Lab.Host(0), "app"))
 
 	defects, stop, err := s.PrepareDefects(ctx, "app")
-	must(t, err)
+	testutil.Must(t, err)
 
-	defer func() { must(t, stop()) }()
+	defer func() { testutil.Must(t, stop()) }()
 
 	startAgents(t, s, "advise")
-	must(t, s.MigrateVM(ctx, "app", 0, 1))
-	must(t, s.MigrateVM(ctx, "app", 1, 0))
+	testutil.Must(t, s.MigrateVM(ctx, "app", 0, 1))
+	testutil.Must(t, s.MigrateVM(ctx, "app", 1, 0))
 
 	for _, defect := range defects {
 		t.Run(defect.Name, func(t *testing.T) {
 			took, err := s.TimeRefusals(t.Context(), defect, "doctor app", "drain --dry-run", "migrate app h1")
-			must(t, err)
+			testutil.Must(t, err)
 
 			limit.AtMost(t, "seconds of the slowest refusal", took.Seconds(), maxRefusalSeconds)
 		})

@@ -7,6 +7,7 @@ import (
 
 	"headroom/tests/e2e/cephsite"
 	"headroom/tests/lab/ceph"
+	"headroom/tests/testutil"
 )
 
 const (
@@ -24,17 +25,17 @@ func TestFloodingVMIsNamed(t *testing.T) {
 
 	s := startSite(t, 2)
 	ctx := t.Context()
-	must(t, s.StartCeph(ctx, ceph.Options{HasManager: true, BlueStoreDir: s.Lab.Host(1).Dir()}))
+	testutil.Must(t, s.StartCeph(ctx, ceph.Options{HasManager: true, BlueStoreDir: s.Lab.Host(1).Dir()}))
 
 	bootWriter(t, s, 0, "db", quietWrites)
 	batch := bootWriter(t, s, 1, "batch", 1)
 	bootWriter(t, s, 1, "backup", 1)
-	must(t, s.Ceph.LimitOSD(ctx, 0, osdDiskIOPS))
+	testutil.Must(t, s.Ceph.LimitOSD(ctx, 0, osdDiskIOPS))
 	startWarmAgents(t, s, "auto")
 
 	began := time.Now()
 
-	must(t, s.SetWriteRate(ctx, batch, floodWrites))
+	testutil.Must(t, s.SetWriteRate(ctx, batch, floodWrites))
 	time.Sleep(floodTime)
 
 	checkHealthNamesFlooder(t, s)
@@ -44,7 +45,7 @@ func TestFloodingVMIsNamed(t *testing.T) {
 
 func checkHealthNamesFlooder(t *testing.T, s *cephsite.Site) {
 	problem, err := s.AwaitStorageProblem(t.Context(), maxReportTime, "shared_storage_slow")
-	must(t, err)
+	testutil.Must(t, err)
 	t.Log(problem.Text)
 
 	victims, consumers, _ := strings.Cut(problem.Text, "largest consumers of I/O: ")
@@ -61,7 +62,7 @@ func checkExplainNamesFlooder(t *testing.T, s *cephsite.Site, began time.Time) {
 	within := time.Since(began).Round(time.Second) + 40*time.Second
 
 	output, err := s.Nodes[0].Headroom(t.Context(), "explain", "db", "--at", "now", "--within", within.String())
-	must(t, err)
+	testutil.Must(t, err)
 	t.Log(output)
 
 	line := strings.Join(strings.Fields(output), " ")

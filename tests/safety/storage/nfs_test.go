@@ -13,6 +13,7 @@ import (
 	"headroom/tests/lab/labtest"
 	"headroom/tests/machines"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -32,19 +33,19 @@ func TestNFSStall(t *testing.T) {
 
 	ctx := t.Context()
 	group, err := machines.Up(ctx, machines.Trixie, machines.Trixie)
-	must(t, err)
+	testutil.Must(t, err)
 	labtest.Cleanup(t, group.Down)
 
 	s := nfsSite{group: group, host: group.Machine(1), server: group.Machine(2)}
-	must(t, s.startGuests(ctx))
+	testutil.Must(t, s.startGuests(ctx))
 
 	control := s.playStall(t, func() { time.Sleep(nfsControlStall) })
 	if control.pings == 0 || control.lists == 0 {
 		t.Fatalf("nothing answers even without an agent: %+v", control)
 	}
 
-	must(t, s.startAgents(ctx))
-	must(t, s.awaitOutageState(ctx, false))
+	testutil.Must(t, s.startAgents(ctx))
+	testutil.Must(t, s.awaitOutageState(ctx, false))
 
 	watched := s.playStall(t, func() {
 		began := time.Now()
@@ -60,7 +61,7 @@ func TestNFSStall(t *testing.T) {
 	limit.AtLeast(t, "answered `virsh list` with agents / without", watched.lists/control.lists, leastAnswerRatio)
 
 	migrations, err := s.host.Migrations(ctx)
-	must(t, err)
+	testutil.Must(t, err)
 
 	if len(migrations) > 0 {
 		t.Errorf("VMs have migrated, although no host has better storage: %+v", migrations)
@@ -73,7 +74,7 @@ type answerShares struct{ pings, lists float64 }
 // playStall blocks the server until wait returns.
 func (s *nfsSite) playStall(t *testing.T, wait func()) answerShares {
 	ctx := t.Context()
-	must(t, s.server.RunQuietly(ctx, blockNFS))
+	testutil.Must(t, s.server.RunQuietly(ctx, blockNFS))
 
 	stalled, endStall := context.WithCancel(ctx)
 
@@ -85,10 +86,10 @@ func (s *nfsSite) playStall(t *testing.T, wait func()) answerShares {
 
 	shares, err := s.probeUntil(ctx, stalled)
 	<-stalled.Done()
-	must(t, err)
+	testutil.Must(t, err)
 
-	must(t, s.server.RunQuietly(ctx, unblockNFS))
-	must(t, s.host.RunQuietly(ctx, awaitNFS))
+	testutil.Must(t, s.server.RunQuietly(ctx, unblockNFS))
+	testutil.Must(t, s.host.RunQuietly(ctx, awaitNFS))
 
 	return shares
 }

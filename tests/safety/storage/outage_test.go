@@ -10,6 +10,7 @@ import (
 	"headroom/tests/lab"
 	"headroom/tests/lab/ceph"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 )
 
 const (
@@ -25,7 +26,7 @@ func TestStallFreezesNoIdleGuest(t *testing.T) {
 	t.Parallel()
 
 	s := startSite(t, 2)
-	must(t, s.StartCeph(t.Context(), ceph.Options{}))
+	testutil.Must(t, s.StartCeph(t.Context(), ceph.Options{}))
 	idle := bootIdleGuest(t, s, 0, "idle")
 
 	control := pingDuringStall(t, s, idle)
@@ -45,9 +46,9 @@ func pingDuringStall(t *testing.T, s *cephsite.Site, vm lab.VM) float64 {
 
 	time.Sleep(healthyTime)
 
-	must(t, s.Ceph.Stall())
+	testutil.Must(t, s.Ceph.Stall())
 	answered := s.PingGuest(t.Context(), vm, stallTime)
-	must(t, s.Ceph.Resume())
+	testutil.Must(t, s.Ceph.Resume())
 
 	return answered
 }
@@ -80,7 +81,7 @@ func TestOutageIsReported(t *testing.T) {
 	t.Parallel()
 
 	s := startSite(t, 2)
-	must(t, s.StartCeph(t.Context(), ceph.Options{HasManager: true}))
+	testutil.Must(t, s.StartCeph(t.Context(), ceph.Options{HasManager: true}))
 	bootWriter(t, s, 0, "app", quietWrites)
 	bootWriter(t, s, 0, "db", quietWrites)
 	startWarmAgents(t, s, "auto")
@@ -96,7 +97,7 @@ func playOutage(t *testing.T, s *cephsite.Site, o outage) {
 	ctx := t.Context()
 	began := time.Now()
 
-	must(t, o.begin(ctx, s.Ceph))
+	testutil.Must(t, o.begin(ctx, s.Ceph))
 
 	problem, err := s.AwaitStorageProblem(ctx, maxReportTime, o.code)
 	if err != nil {
@@ -107,7 +108,7 @@ func playOutage(t *testing.T, s *cephsite.Site, o outage) {
 
 	limit.AtMost(t, "seconds until the report", time.Since(began).Seconds(), maxReportTime.Seconds())
 
-	must(t, o.end(ctx, s.Ceph))
+	testutil.Must(t, o.end(ctx, s.Ceph))
 	_, err = s.AwaitStorageProblem(ctx, maxReportTime, "")
-	must(t, err)
+	testutil.Must(t, err)
 }

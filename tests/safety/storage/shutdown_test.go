@@ -9,6 +9,7 @@ import (
 
 	"headroom/tests/e2e/cephsite"
 	"headroom/tests/lab/ceph"
+	"headroom/tests/testutil"
 )
 
 const osdHosts = 3
@@ -37,12 +38,12 @@ func TestMaintenanceStopsNoWrites(t *testing.T) {
 		hang := func(int) error { return s.Ceph.SignalDaemon("osd.2", syscall.SIGSTOP) }
 		maintain(t, s, "h1 h2 h0 --timeout 15s", hang).checkSafe(t, "no response from osd.2")
 
-		must(t, s.Ceph.SignalDaemon("osd.2", syscall.SIGCONT))
+		testutil.Must(t, s.Ceph.SignalDaemon("osd.2", syscall.SIGCONT))
 	})
 
 	t.Run("an OSD is down", func(t *testing.T) {
 		awaitApproval(t, s)
-		must(t, s.Ceph.StopOSD(t.Context(), 2))
+		testutil.Must(t, s.Ceph.StopOSD(t.Context(), 2))
 
 		maintain(t, s, "h0 h1 h2 --timeout 1m", nil).checkSafe(t, "would stop serving I/O")
 
@@ -56,15 +57,15 @@ func TestMaintenanceStopsNoWrites(t *testing.T) {
 func prepareMaintenance(t *testing.T, s *cephsite.Site) {
 	ctx := t.Context()
 
-	must(t, s.StartCeph(ctx, ceph.Options{OSDs: s.Lab.Hosts()[:osdHosts], HasManager: true}))
-	must(t, s.InstallKeys(ctx))
-	must(t, s.StartEmptyVM(ctx, s.Lab.Host(0), "app"))
-	must(t, s.AwaitClean(ctx))
+	testutil.Must(t, s.StartCeph(ctx, ceph.Options{OSDs: s.Lab.Hosts()[:osdHosts], HasManager: true}))
+	testutil.Must(t, s.InstallKeys(ctx))
+	testutil.Must(t, s.StartEmptyVM(ctx, s.Lab.Host(0), "app"))
+	testutil.Must(t, s.AwaitClean(ctx))
 
 	startAgents(t, s, "advise")
-	must(t, s.IssueCredentials(ctx))
+	testutil.Must(t, s.IssueCredentials(ctx))
 
-	must(t, cephsite.Await(ctx, 3*time.Minute, func() error {
+	testutil.Must(t, cephsite.Await(ctx, 3*time.Minute, func() error {
 		_, err := s.Nodes[0].Headroom(ctx, "drain", "--dry-run")
 		return err
 	}))
@@ -74,7 +75,7 @@ func prepareMaintenance(t *testing.T, s *cephsite.Site) {
 func awaitApproval(t *testing.T, s *cephsite.Site) {
 	dryRun := cephsite.Maintenance{Arguments: strings.Fields("h0 h1 h2 --dry-run")}
 
-	must(t, cephsite.Await(t.Context(), 5*time.Minute, func() error {
+	testutil.Must(t, cephsite.Await(t.Context(), 5*time.Minute, func() error {
 		output, err := s.Maintain(t.Context(), dryRun)
 		if err == nil && !strings.HasSuffix(output, "exit code 0") {
 			return errors.New(output)
@@ -114,7 +115,7 @@ func maintain(t *testing.T, s *cephsite.Site, arguments string, before func(host
 	maintenance := cephsite.Maintenance{Arguments: strings.Fields(arguments), Before: before, Update: restartOSD}
 	output, err := s.Maintain(ctx, maintenance)
 	t.Log(output)
-	must(t, err)
+	testutil.Must(t, err)
 
 	run.output = output
 

@@ -10,6 +10,7 @@ import (
 	"headroom/tests/lab/cluster"
 	"headroom/tests/lab/labtest"
 	"headroom/tests/lab/wire"
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -22,14 +23,6 @@ const (
 	quietWrites = 5
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // startSite returns a lab in which neither Ceph nor the agents run yet.
 func startSite(t *testing.T, hosts int) *cephsite.Site {
 	t.Helper()
@@ -41,7 +34,7 @@ func startSite(t *testing.T, hosts int) *cephsite.Site {
 
 func startAgents(t *testing.T, s *cephsite.Site, mode string) {
 	t.Helper()
-	must(t, s.StartAgents(t.Context(), mode, cluster.ProgramDefaults()))
+	testutil.Must(t, s.StartAgents(t.Context(), mode, cluster.ProgramDefaults()))
 }
 
 // startWarmAgents returns when the agents have forecasts, and so may migrate VMs.
@@ -58,7 +51,7 @@ func bootIdleGuest(t *testing.T, s *cephsite.Site, host int, name string) lab.VM
 	t.Helper()
 
 	vm, err := s.BootGuest(t.Context(), s.Lab.Host(host), name)
-	must(t, err)
+	testutil.Must(t, err)
 
 	return vm
 }
@@ -67,7 +60,7 @@ func bootWriter(t *testing.T, s *cephsite.Site, host int, name string, writesPer
 	t.Helper()
 
 	vm, err := s.BootWriter(t.Context(), s.Lab.Host(host), name, writesPerSecond)
-	must(t, err)
+	testutil.Must(t, err)
 
 	return vm
 }
@@ -80,7 +73,7 @@ func countMigrations(t *testing.T, s *cephsite.Site) int {
 	t.Helper()
 
 	count, err := s.CountMigrations(t.Context())
-	must(t, err)
+	testutil.Must(t, err)
 
 	return count
 }

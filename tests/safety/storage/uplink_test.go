@@ -11,6 +11,7 @@ import (
 	"headroom/tests/lab/labtest"
 	"headroom/tests/lab/wire"
 	"headroom/tests/safety/limit"
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -62,7 +63,7 @@ func saturateUplink(t *testing.T, s *cephsite.Site, mode string) time.Duration {
 	db := bootWriter(t, s, 0, "db", 1)
 	startWarmAgents(t, s, mode)
 
-	must(t, s.SetWriteRate(t.Context(), db, saturatingWrites))
+	testutil.Must(t, s.SetWriteRate(t.Context(), db, saturatingWrites))
 
 	return timeWrites(t, s, web)
 }
@@ -73,26 +74,26 @@ func putCephBehindUplinks(t *testing.T, s *cephsite.Site) {
 	for i, h := range s.Lab.Hosts() {
 		address = fmt.Sprint("192.0.2.", 200+i)
 		_, err := h.Exec(t.Context(), "ip", "address", "add", address+"/24", "dev", "vmbr0")
-		must(t, err)
+		testutil.Must(t, err)
 	}
 
 	s.Nodes = s.Nodes[:2]
 	for _, n := range s.Nodes {
 		_, err := n.Host.LimitUplink(t.Context(), uplinkMbps)
-		must(t, err)
+		testutil.Must(t, err)
 	}
 
-	must(t, s.StartCeph(t.Context(), ceph.Options{Address: address}))
+	testutil.Must(t, s.StartCeph(t.Context(), ceph.Options{Address: address}))
 }
 
 // timeWrites returns the mean latency within uplinkWindow.
 func timeWrites(t *testing.T, s *cephsite.Site, vm lab.VM) time.Duration {
 	load := newLoad(wire.WriteDisk, quietWrites, uplinkWindow)
 	load.IsTimed = true
-	must(t, s.Lab.StartLoad(t.Context(), vm, load))
+	testutil.Must(t, s.Lab.StartLoad(t.Context(), vm, load))
 
 	latencies, err := s.Lab.AwaitLatencies(t.Context(), vm)
-	must(t, err)
+	testutil.Must(t, err)
 
 	if len(latencies) == 0 {
 		t.Fatal("the guest has timed no write")

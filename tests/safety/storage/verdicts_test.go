@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"headroom/tests/testutil"
 	"headroom/tests/testutil/require"
 )
 
@@ -25,10 +26,10 @@ func playLayouts(t *testing.T, isStretched bool) {
 	t.Parallel()
 
 	site := startSite(t, verdictHosts)
-	must(t, prepareVerdictSite(t.Context(), site, isStretched))
+	testutil.Must(t, prepareVerdictSite(t.Context(), site, isStretched))
 
 	version, err := site.Ceph.Run(t.Context(), "ceph", "version")
-	must(t, err)
+	testutil.Must(t, err)
 	t.Log(version)
 
 	for _, l := range layouts {
@@ -42,10 +43,10 @@ func playLayouts(t *testing.T, isStretched bool) {
 			play := layoutPlay{layout: l, t: t, site: site}
 			result, err := play.play(t.Context())
 			isRestored = err == nil
-			must(t, err)
+			testutil.Must(t, err)
 
 			t.Logf("drain --wait %v; maintain %v", result.Drain, result.Maintain)
-			must(t, result.judgeLayout(&l))
+			testutil.Must(t, result.judgeLayout(&l))
 		})
 
 		if !isRestored {
