@@ -5,54 +5,35 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/spf13/pflag"
 )
 
-// haCommand is a call of ha-manager, as PVE/CLI/ha_manager.pm parses it.
-type haCommand struct {
-	words   []string
-	options object
-}
-
-// runHAManager runs a command that changes HA's rules or groups. No word may have a space. The caller holds c.mu.
+// runHAManager runs a printed command on a cluster without nodes. No word may have a space. The caller holds c.mu.
 func (c *Cluster) runHAManager(line string) error {
-	flags := pflag.NewFlagSet("ha-manager", pflag.ContinueOnError)
-	for _, name := range []string{"resources", "nodes", "strict", "restricted", "nofailback", "group"} {
-		flags.String(name, "", "")
-	}
-	if err := flags.Parse(strings.Fields(strings.ReplaceAll(line, "'", ""))); err != nil {
-		return err
-	}
-	command := haCommand{flags.Args(), object{}}
-	flags.Visit(func(f *pflag.Flag) { command.options[f.Name] = f.Value.String() })
+	words, options := splitOptions(strings.Fields(strings.ReplaceAll(line, "'", "")))
 
-	name := flags.Arg(flags.NArg() - 1)
-	switch verb := strings.Join(command.words[:max(0, flags.NArg()-1)], " "); {
-	case verb == "ha-manager groupadd" && c.version < 9:
-		return c.addGroup(name, command.options)
-	case verb == "ha-manager set" && c.version < 9:
-		return c.setGroup(name, fmt.Sprint(command.options["group"]))
-	case verb == "ha-manager rules add node-affinity" && c.version >= 9:
-		return c.saveRule(name, command.options, true)
-	case verb == "ha-manager rules set node-affinity" && c.version >= 9:
-		return c.saveRule(name, command.options, false)
+	for _, command := range haCommands {
+		if arguments, isMatch := matchCommand(words, command.name, command.arguments); isMatch {
+			return command.change(c, toolCall{arguments: arguments, options: options})
+		}
 	}
-	return fmt.Errorf("unknown command in version %d: %s", c.version, line)
+
+	return fmt.Errorf("the mock does not know the command %q", words)
 }
 
-func (c *Cluster) addGroup(name string, options object) error {
+func (c *Cluster) addGroup(call toolCall) error {
+	name := call.arguments[0]
 	if slices.ContainsFunc(c.groups, func(group object) bool { return group["group"] == name }) {
 		return fmt.Errorf("ha group ID '%s' already defined", name)
 	}
 
 	group := object{"group": name, "type": "group"}
-	copyHAOptions(group, options)
+	copyHAOptions(group, call.options)
 	c.groups = append(c.groups, group)
 	return nil
 }
 
-func (c *Cluster) setGroup(id, name string) error {
+func (c *Cluster) setGroup(call toolCall) error {
+	id, name := call.arguments[0], call.options["group"]
 	services := c.listServices()
 	i := slices.IndexFunc(services, func(g *guest) bool { return g.serviceID() == id })
 	if i < 0 || !slices.ContainsFunc(c.groups, func(group object) bool { return group["group"] == name }) {
@@ -63,7 +44,7 @@ func (c *Cluster) setGroup(id, name string) error {
 	return nil
 }
 
-func copyHAOptions(to, options object) {
+func copyHAOptions(to object, options map[string]string) {
 	for key, value := range options {
 		to[key] = value
 		if value == "1" {
@@ -72,7 +53,11 @@ func copyHAOptions(to, options object) {
 	}
 }
 
-func (c *Cluster) saveRule(name string, options object, isNew bool) error {
+func (c *Cluster) addNodeAffinity(call toolCall) error { return c.saveRule(call, true) }
+func (c *Cluster) setNodeAffinity(call toolCall) error { return c.saveRule(call, false) }
+
+func (c *Cluster) saveRule(call toolCall, isNew bool) error {
+	name := call.arguments[0]
 	i := slices.IndexFunc(c.rules, func(rule object) bool { return rule["rule"] == name })
 	if isNew != (i < 0) {
 		return fmt.Errorf("HA rule '%s' is already defined, or does not exist", name)
@@ -81,8 +66,8 @@ func (c *Cluster) saveRule(name string, options object, isNew bool) error {
 		i, c.rules = len(c.rules), append(c.rules, object{"rule": name, "type": "node-affinity"})
 	}
 
-	copyHAOptions(c.rules[i], options)
-	for _, id := range listMembers(options) {
+	copyHAOptions(c.rules[i], call.options)
+	for _, id := range listMembers(c.rules[i]) {
 		if !slices.ContainsFunc(c.listServices(), func(g *guest) bool { return g.serviceID() == id }) {
 			return fmt.Errorf("cannot use unmanaged resource(s) %s", id)
 		}

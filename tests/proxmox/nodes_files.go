@@ -45,25 +45,50 @@ func (n *Nodes) syncFiles() error {
 	return err
 }
 
-// adoptChanges follows a moved configuration and a removed lock.
+// adoptChanges leaves alone a guest that the mock itself has changed since it wrote the files.
 func (f *clusterFiles) adoptChanges(g *guest) {
+	file, isFound := readConfigFile(f.root, g)
 	written, isWritten := f.written[g.vmid]
-	paths, _ := filepath.Glob(filepath.Join(f.root, g.findConfigFile("*"))) // the pattern is valid
 
-	if !isWritten || len(paths) != 1 {
+	if !isFound || !isWritten {
 		return
 	}
 
-	node := filepath.Base(filepath.Dir(filepath.Dir(paths[0])))
-	if node != written.node {
-		g.stealTo(node)
+	if file.node != written.node {
+		g.stealTo(file.node)
 	}
 
-	text, err := os.ReadFile(paths[0])
-	if err == nil && written.isLocked && !strings.Contains("\n"+string(text), "\nlock:") {
+	if written.isLocked && !file.isLocked() {
 		delete(g.config, "lock")
 	}
 }
+
+// configFile is a guest's configuration in /etc/pve, which an administrator may have moved or edited.
+type configFile struct {
+	node string
+	// present is the text before the first snapshot. Each line follows a line break.
+	present string
+}
+
+// readConfigFile finds nothing unless exactly one node has the file.
+func readConfigFile(root string, g *guest) (file configFile, isFound bool) {
+	paths, _ := filepath.Glob(filepath.Join(root, g.findConfigFile("*"))) // the pattern is valid
+	if len(paths) != 1 {
+		return configFile{}, false
+	}
+
+	text, err := os.ReadFile(paths[0])
+	if err != nil {
+		return configFile{}, false
+	}
+
+	file.node = filepath.Base(filepath.Dir(filepath.Dir(paths[0])))
+	file.present, _, _ = strings.Cut("\n"+string(text), "\n[")
+
+	return file, true
+}
+
+func (f configFile) isLocked() bool { return strings.Contains(f.present, "\nlock:") }
 
 // writeState needs c.mu.
 func (f *clusterFiles) writeState(c *Cluster) error {

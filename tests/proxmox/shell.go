@@ -142,10 +142,7 @@ func (s *simulation) runShell(local string, lines []string, edit ...func(root st
 	}
 
 	run.output = string(output)
-	s.change(func() {
-		s.adoptEdits(root)
-		run.moved = s.adoptMoves(root)
-	})
+	s.change(func() { run.moved = s.adoptFiles(root) })
 
 	started, _ := os.ReadFile(filepath.Join(dir, "started")) // there is none if nothing was started
 	for vmid := range strings.FieldsSeq(string(started)) {
@@ -163,50 +160,38 @@ func (s *simulation) writeProgram(name, script string) error {
 	return writeFile(filepath.Join(s.dir, "bin", name), "#!/bin/sh\n"+script+"\n")
 }
 
-// adoptEdits follows a removed lock and an ejected CD. It needs c.mu.
-func (c *Cluster) adoptEdits(root string) {
-	const ejected = "none,media=cdrom"
-
+// adoptFiles follows a moved configuration, a removed lock and an ejected CD. It needs c.mu.
+func (c *Cluster) adoptFiles(root string) (moved []*guest) {
 	for _, g := range c.listAll() {
-		paths, _ := filepath.Glob(filepath.Join(root, g.findConfigFile("*"))) // the pattern is valid
-		if len(paths) == 0 {
+		file, isFound := readConfigFile(root, g)
+		if !isFound {
 			continue
 		}
 
-		text, err := os.ReadFile(paths[0])
-		if err != nil {
-			continue
-		}
-
-		present, _, _ := strings.Cut("\n"+string(text), "\n[")
-		if !strings.Contains(present, "\nlock:") {
+		if !file.isLocked() {
 			delete(g.config, "lock")
 		}
 
-		for key := range g.config {
-			if strings.Contains(present, "\n"+key+": "+ejected) {
-				g.config[key] = ejected
-				g.localDisks = slices.DeleteFunc(
-					g.localDisks,
-					func(disk object) bool { return disk["drivename"] == key },
-				)
-			}
-		}
-	}
-}
+		g.adoptEjectedCDs(file)
 
-// adoptMoves gives each guest the node that has its configuration. It needs c.mu.
-func (c *Cluster) adoptMoves(root string) (moved []*guest) {
-	for _, g := range c.listAll() {
-		for _, node := range c.nodes {
-			if _, err := os.Stat(filepath.Join(root, g.findConfigFile(node))); err == nil && node != g.node {
-				g.stealTo(node)
-				moved = append(moved, g)
-			}
+		if file.node != g.node {
+			g.stealTo(file.node)
+			moved = append(moved, g)
 		}
 	}
 
 	return moved
+}
+
+func (g *guest) adoptEjectedCDs(file configFile) {
+	const ejected = "none,media=cdrom"
+
+	for key := range g.config {
+		if strings.Contains(file.present, "\n"+key+": "+ejected) {
+			g.config[key] = ejected
+			g.localDisks = slices.DeleteFunc(g.localDisks, func(disk object) bool { return disk["drivename"] == key })
+		}
+	}
 }
 
 func (s *simulation) startByHand(vmid string, run *shellRun) {

@@ -48,7 +48,7 @@ func listTools() []tool {
 		{"pvecm expected", 1, newLockedTool((*Cluster).expectVotes)},
 	}
 
-	return slices.Concat(own, guestTools, haTools, accessTools)
+	return slices.Concat(own, guestTools, listHATools(), accessTools)
 }
 
 // serveTools answers the script mock-tool of nodes_setup.sh.
@@ -82,13 +82,22 @@ func (n *Nodes) runTool(node string, commandLine io.Reader) (string, error) {
 	words, options := splitOptions(strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00"))
 
 	for _, t := range listTools() {
-		name := strings.Fields(t.name)
-		if len(words) == len(name)+t.arguments && slices.Equal(words[:len(name)], name) {
-			return t.run(n, toolCall{node: node, arguments: words[len(name):], options: options})
+		if arguments, isMatch := matchCommand(words, t.name, t.arguments); isMatch {
+			return t.run(n, toolCall{node: node, arguments: arguments, options: options})
 		}
 	}
 
 	return "", fmt.Errorf("the mock does not know the command %q", words)
+}
+
+// matchCommand returns the arguments if the words are a command's name and that many more.
+func matchCommand(words []string, name string, count int) (arguments []string, isMatch bool) {
+	nameWords := strings.Fields(name)
+	if len(words) != len(nameWords)+count || !slices.Equal(words[:len(nameWords)], nameWords) {
+		return nil, false
+	}
+
+	return words[len(nameWords):], true
 }
 
 // splitOptions takes an option without a value for a switch that is on.

@@ -5,26 +5,59 @@ import (
 	"slices"
 )
 
-// haTools are those of ha-manager.
-var haTools = []tool{
-	{"ha-manager add", 1, onService(addService)},
-	{"ha-manager remove", 1, onService(removeService)},
-	{"ha-manager rules add node-affinity", 1, newLockedTool((*Cluster).addNodeAffinity)},
-	{"ha-manager crm-command node-maintenance", 2, newLockedTool((*Cluster).queueMaintenance)},
+// haCommand is a command of ha-manager, as PVE/CLI/ha_manager.pm has it.
+type haCommand struct {
+	name      string
+	arguments int
+	change    haChange
 }
 
-// onService makes a tool of a change to the guest that an argument such as vm:100 names.
-func onService(change func(*Cluster, *guest)) func(*Nodes, toolCall) (string, error) {
-	return newLockedTool(func(c *Cluster, call toolCall) (string, error) {
+// haChange needs c.mu.
+type haChange func(*Cluster, toolCall) error
+
+var haCommands = []haCommand{
+	{"ha-manager add", 1, onService(addService)},
+	{"ha-manager remove", 1, onService(removeService)},
+	{"ha-manager crm-command node-maintenance", 2, (*Cluster).queueMaintenance},
+
+	{"ha-manager groupadd", 1, onVersion(8, (*Cluster).addGroup)},
+	{"ha-manager set", 1, onVersion(8, (*Cluster).setGroup)},
+	{"ha-manager rules add node-affinity", 1, onVersion(9, (*Cluster).addNodeAffinity)},
+	{"ha-manager rules set node-affinity", 1, onVersion(9, (*Cluster).setNodeAffinity)},
+}
+
+func listHATools() (tools []tool) {
+	for _, command := range haCommands {
+		run := newLockedTool(func(c *Cluster, call toolCall) (string, error) { return "", command.change(c, call) })
+		tools = append(tools, tool{command.name, command.arguments, run})
+	}
+
+	return tools
+}
+
+// onVersion refuses a change on other major versions of Proxmox VE.
+func onVersion(major int, change haChange) haChange {
+	return func(c *Cluster, call toolCall) error {
+		if c.version != major {
+			return fmt.Errorf("unknown command in version %d", c.version)
+		}
+
+		return change(c, call)
+	}
+}
+
+// onService changes the guest that an argument such as vm:100 names.
+func onService(change func(*Cluster, *guest)) haChange {
+	return func(c *Cluster, call toolCall) error {
 		for _, g := range c.listAll() {
 			if g.serviceID() == call.arguments[0] {
 				change(c, g)
-				return "", nil
+				return nil
 			}
 		}
 
-		return "", fmt.Errorf("no such resource '%s'", call.arguments[0])
-	})
+		return fmt.Errorf("no such resource '%s'", call.arguments[0])
+	}
 }
 
 func addService(_ *Cluster, g *guest) { g.haState = g.requestedState() }
@@ -35,26 +68,17 @@ func removeService(c *Cluster, g *guest) {
 	c.rules = slices.DeleteFunc(c.rules, func(rule object) bool { return rule["resources"] == g.serviceID() })
 }
 
-func (c *Cluster) addNodeAffinity(call toolCall) (string, error) {
-	options := object{}
-	for name, value := range call.options {
-		options[name] = value
-	}
-
-	return "", c.saveRule(call.arguments[0], options, true)
-}
-
-func (c *Cluster) queueMaintenance(call toolCall) (string, error) {
+func (c *Cluster) queueMaintenance(call toolCall) error {
 	verb, node := call.arguments[0], call.arguments[1]
 	if !slices.Contains(c.nodes, node) {
-		return "", fmt.Errorf("no such cluster node '%s'", node)
+		return fmt.Errorf("no such cluster node '%s'", node)
 	}
 
 	if verb == "enable" && (c.offline[node] || c.ha.isDisarmed) {
-		return "", fmt.Errorf("node '%s' is offline, or HA is disarmed", node)
+		return fmt.Errorf("node '%s' is offline, or HA is disarmed", node)
 	}
 
 	c.ha.requests[node] = verb == "enable"
 
-	return "", nil
+	return nil
 }
