@@ -173,7 +173,7 @@ func TestPartsFindEachOther(t *testing.T) {
 	})
 }
 
-//ci:untimed
+//ci:long
 func TestPacketLossDoesNotFailMembers(t *testing.T) {
 	require.Time(t)
 	runVirtual(t, func(t *testing.T, network *testNetwork) {

@@ -67,7 +67,7 @@ func TestMalformedGossip(t *testing.T) {
 // Hosts whose state changes all the time must stay within the digests' share of the
 // budget, and the queues must stay short.
 //
-//ci:untimed
+//ci:long
 func TestDigestBudget(t *testing.T) { checkDigestBudget(t, 30, 90*time.Second) }
 
 func checkDigestBudget(t *testing.T, n int, lasting time.Duration) {
@@ -153,7 +153,7 @@ func TestDigestExpires(t *testing.T) {
 // digest in 4000. Only two such losses in a row make a digest expire, which happens in
 // one of 50,000 runs.
 //
-//ci:untimed
+//ci:long
 func TestDigestOutlivesItsInterval(t *testing.T) {
 	require.Time(t)
 	const n = 30

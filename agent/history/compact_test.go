@@ -13,7 +13,7 @@ import (
 
 // TestOverwrittenDataGivesItsCapacityBack writes 200 MB to the same 5 MB of blobs.
 //
-//ci:sequential
+//ci:long
 func TestOverwrittenDataGivesItsCapacityBack(t *testing.T) {
 	require.Time(t)
 	s := openTest(t, t.TempDir(), &clock{now: epoch}, nil)

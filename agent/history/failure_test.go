@@ -130,7 +130,7 @@ func TestASecondProcessIsToldWhoHoldsTheDirectory(t *testing.T) {
 	}
 }
 
-//ci:sequential
+//ci:long
 func TestAFullDiskStopsWritingAndRecovers(t *testing.T) {
 	c := &clock{now: epoch}
 	var logged bytes.Buffer

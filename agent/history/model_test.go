@@ -65,7 +65,7 @@ func modelPoints(samples []sample, step int64) []Point {
 // TestStoreAgreesWithAModelAcrossCrashesAndRestarts appends random samples, with crashes and
 // restarts at random times. Every flushed sample must be in every tier.
 //
-//ci:sequential
+//ci:long
 func TestStoreAgreesWithAModelAcrossCrashesAndRestarts(t *testing.T) {
 	require.Time(t)
 	for seed := range uint64(6) {

@@ -39,6 +39,7 @@ func (d *movingDaemon) RoundTrip(r *http.Request) (*http.Response, error) {
 	return d.daemon.RoundTrip(r)
 }
 
+//ci:long
 func TestCallsStayWithinTheirLimit(t *testing.T) {
 	drivertest.CheckCalls(t, func(t *testing.T, lasts time.Duration) drivertest.Subject {
 		m, daemon := newFake(t, newWeb())

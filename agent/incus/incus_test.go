@@ -357,6 +357,8 @@ func TestNoConnectionStaysOpen(t *testing.T) {
 }
 
 // TestCallsDoNotGrowWithTheVMs asks each second, more often than the agent does.
+//
+//ci:long
 func TestCallsDoNotGrowWithTheVMs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, daemon := newFake(t, slices.Repeat([]instance{newWeb()}, 100)...)

@@ -70,6 +70,7 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 	return "null"
 }
 
+//ci:long
 func TestCallsStayWithinTheirLimit(t *testing.T) {
 	drivertest.CheckCalls(t, func(t *testing.T, lasts time.Duration) drivertest.Subject {
 		m := newNode(t, &fakeAPI{lasts: lasts})
@@ -78,6 +79,8 @@ func TestCallsStayWithinTheirLimit(t *testing.T) {
 }
 
 // Before you add a route, read its handler: it must not activate a storage, nor send QEMU a command that reads an image.
+//
+//ci:long
 func TestPollingUsesOnlyAllowedRoutes(t *testing.T) {
 	open := func(t *testing.T) drivertest.Subject {
 		m := newNode(t, &fakeAPI{})

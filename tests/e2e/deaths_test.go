@@ -54,7 +54,7 @@ func (s storageSite) expectNoDeath() {
 	}
 }
 
-//ci:measured
+//ci:hosts
 func TestOnlyAVMThatDiesIsAProblem(t *testing.T) {
 	s := storageSite{t, newSmallHosts(t, 1.9, 2000, 2000)}
 	createLocalPools(t, s.c)

@@ -47,7 +47,7 @@ func TestFaults(t *testing.T) {
 // only once, even if the agents cannot reach each other. Without headroom it can run
 // twice, which the test only logs.
 //
-//ci:measured
+//ci:hosts
 func TestFinishReplyLost(t *testing.T) {
 	r := newRunner(t, faults.FinishSettings())
 	for _, trial := range []faults.Trial{

@@ -11,10 +11,13 @@ import (
 // labPackage has no default group: a test there must not run beside others by accident, nor alone without a reason.
 const labPackage = "tests/e2e"
 
+// anyPackage is the directory of a group that all packages but that one may use.
+const anyPackage = "."
+
 var (
 	// groupedTest matches a test, a directive, or both.
 	groupedTest = regexp.MustCompile(`(?m)^(?://ci:(.*)\n)?(?:func (Test\w+)\(\w+ \*testing\.T\))?`)
-	groupUse    = regexp.MustCompile(`\$\(match_group (\w+) ([\w/]+)\)`)
+	groupUse    = regexp.MustCompile(`\$\(match_group (\w+) ([\w/.]+)\)`)
 )
 
 // TestDirectivesNameGroupsOfCI keeps .ci/test and the //ci: directives of the tests in step.
@@ -31,13 +34,19 @@ func TestDirectivesNameGroupsOfCI(t *testing.T) {
 			continue
 		}
 
+		allowed := groups[dir]
+		if dir != labPackage {
+			allowed = slices.Concat(allowed, groups[anyPackage])
+		}
+
 		for _, match := range groupedTest.FindAllStringSubmatch(text, -1) {
 			group, test := match[1], match[2]
 			used[dir] = append(used[dir], group)
+			used[anyPackage] = append(used[anyPackage], group)
 
 			needsGroup := group != "" || test != "" && dir == labPackage
-			if needsGroup && (test == "" || !slices.Contains(groups[dir], group)) {
-				t.Errorf("%s: %q has the group %q: put //ci:GROUP directly above a test, with one of %v", file, test, group, groups[dir])
+			if needsGroup && (test == "" || !slices.Contains(allowed, group)) {
+				t.Errorf("%s: %q has the group %q: put //ci:GROUP directly above a test, with one of %v", file, test, group, allowed)
 			}
 		}
 	}

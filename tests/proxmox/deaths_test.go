@@ -42,6 +42,7 @@ func expectNoDeath(ctx context.Context, c *Cluster) (err error) {
 	return err
 }
 
+//ci:lab
 func TestOnlyAGuestThatDiesIsAProblem(t *testing.T) {
 	expectDeath := expectNoDeath
 	if tellsExitStatus() {

@@ -60,6 +60,8 @@ func startCluster(t *testing.T) *Cluster {
 }
 
 // TestSituations plays a few situations. A release plays all.
+//
+//ci:lab
 func TestSituations(t *testing.T) {
 	c := startCluster(t)
 	wanted := regexp.MustCompile(*situations)

@@ -68,6 +68,8 @@ func addMostRules(t *testing.T, name string) platform.Metadata {
 }
 
 // libvirt is the judge: it stores a longer text than it is given.
+//
+//ci:long
 func TestAcceptedRulesLeaveRoomForMigrations(t *testing.T) {
 	for _, name := range []string{"db", strings.Repeat("x", 50), "büro-öl-ärger"} {
 		d, dom := testDriver(t, "/guest")
