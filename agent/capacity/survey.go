@@ -325,11 +325,14 @@ func (v *Survey) MarkUnclearMemory(name string) {
 }
 
 // FindAnswer returns what KeepAnswer has got for a key. The caller must not change what it refers to.
-func (v *Survey) FindAnswer[Answer any, Key comparable](key Key) (_ Answer, isKept bool) {
+func (v *Survey) FindAnswer[Answer any, Key comparable](key Key) (answer Answer, isKept bool) {
 	v.answers.mu.Lock()
 	defer v.answers.mu.Unlock()
 
-	answer, isKept := v.answers.byKey[key].(Answer)
+	kept, isKept := v.answers.byKey[key].(*Answer)
+	if isKept {
+		answer = *kept
+	}
 
 	return answer, isKept
 }
@@ -343,5 +346,5 @@ func (v *Survey) KeepAnswer[Answer any, Key comparable](key Key, answer Answer) 
 		v.answers.byKey = map[any]any{}
 	}
 
-	v.answers.byKey[key] = answer
+	v.answers.byKey[key] = &answer
 }
