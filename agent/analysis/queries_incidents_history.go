@@ -131,7 +131,11 @@ func (r *slowdownReader) readDay(ctx context.Context, guest *catalogEntry, start
 // narrowDay returns the steps from the first hour with a loss to the last one. Without a stored summary, that saves nothing.
 func (r *slowdownReader) narrowDay(ctx context.Context, id string, start time.Time) (timeGrid, error) {
 	end := start.Add(units.Day)
-	if r.revisions[id] == 0 {
+	switch {
+	case r.revisions[id] != 0:
+	case end.Before(time.Now()):
+		return newTimeGrid(start, end, findDayStep(r.service.opts.Store)), nil
+	default:
 		return newTimeGrid(start, end, coarseStep), nil
 	}
 

@@ -114,7 +114,7 @@ func (k *summaryKeeper) addPiece(ctx context.Context, id string, summary *hourly
 	// Recent hours come from the same tier as older ones, since a finer one lacks the imports.
 	from := summary.End.Time()
 	step := max(
-		k.store.RangeStep(from, coarseStep),
+		k.store.RangeStep(from, findDayStep(k.store)),
 		k.store.RangeStep(time.Now().Add(-longterm.LoadWindow), coarseStep),
 	)
 	piece := hourSummarizer{id: id, first: summary.End, step: step, points: points}

@@ -180,7 +180,8 @@ func (l *usageLedger) addDays(ctx context.Context, account *guestAccount, days t
 
 // sumDays adds the days from start on up to the first known one, but at most limit.
 func (l *usageLedger) sumDays(ctx context.Context, known dailyTotals, e *catalogEntry, start time.Time, limit int) error {
-	const stepsPerDay = int(units.Day / coarseStep)
+	step := findDayStep(l.Store)
+	stepsPerDay := int(units.Day / step)
 	days := timeGrid{From: start, Step: units.Day}
 	for ; days.Len < min(limit, piecePoints/stepsPerDay); days.Len++ {
 		if _, isKnown := known[days.End().Unix()]; isKnown {
@@ -190,7 +191,7 @@ func (l *usageLedger) sumDays(ctx context.Context, known dailyTotals, e *catalog
 	if days.Len == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	g := newTimeGrid(start, days.End(), coarseStep)
+	g := newTimeGrid(start, days.End(), step)
 	table, err := l.Reader.ReadVM(e.ID, g, summedMetrics...)
 	if err != nil {
 		return err

@@ -89,6 +89,14 @@ type Store interface {
 	TotalsStore
 }
 
+// findDayStep returns the step in which whole days are read. A recording has nothing finer than its own.
+func findDayStep(store Store) time.Duration {
+	if recorded, ok := store.(interface{ RecordedStep() time.Duration }); ok {
+		return recorded.RecordedStep()
+	}
+	return coarseStep
+}
+
 type pointsBySignal = map[history.Signal][]history.Point
 
 // piecePoints of each signal are read at a time. They take 130 KiB, and so stay in the processor's cache.
@@ -128,7 +136,12 @@ func (r usageReader) FinestStep(from time.Time) time.Duration {
 
 // ReadVM returns the history of a VM. CPU wait never leaves its host, so it marks what was measured here.
 func (r usageReader) ReadVM(id string, g timeGrid, metrics ...api.Metric) (usageTable, error) {
-	table, err := r.readTable(id, history.CPUWait, g, min(g.Step, coarseStep), metrics)
+	step := min(g.Step, coarseStep)
+	if g.Step == findDayStep(r.Store) && g.End().Before(time.Now()) {
+		step = g.Step
+	}
+
+	table, err := r.readTable(id, history.CPUWait, g, step, metrics)
 	if err != nil || g.Step >= coarseStep {
 		return table, err
 	}

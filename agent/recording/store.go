@@ -29,6 +29,9 @@ func (*Host) RangeStep(_ time.Time, step time.Duration) time.Duration {
 	return max(step, 5*time.Minute)
 }
 
+// RecordedStep returns the length of the recorded means. Range repeats them at a finer step.
+func (*Host) RecordedStep() time.Duration { return step }
+
 // FindSettled returns no revision, since an assessment stores nothing.
 func (*Host) FindSettled(string) history.Settled { return history.Settled{From: time.Unix(0, 0)} }
 
