@@ -2,6 +2,7 @@
 // those of a reference release. Package probe does the measuring, programs.go builds it, and page.go has the figures.
 //
 //	make bench-interfaces
+//	make bench-interfaces ARGS='-only large,tabs,few-hosts,few-vms'
 //	make bench-interfaces ARGS='-only long -requests report -profiles /tmp/profiles'
 package main
 
@@ -11,6 +12,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,10 +21,14 @@ import (
 	"headroom/tests/bench/runner"
 )
 
-const referenceRelease = "0.9.0"
+const referenceRelease = "0.10.0"
 
 var (
-	seed     = flag.Uint64("seed", 1, "the `seed` of the hosts and their history")
+	seed = flag.Uint64(
+		"seed",
+		rand.Uint64N(1e6),
+		"the `seed` of the hosts and their history; each run draws a new one",
+	)
 	requests = flag.String("requests", "", "measure only the requests that match this regular `expression`")
 	profiles = flag.String("profiles", "", "write the probe and a CPU profile of each measurement to this `directory`")
 	isAlone  = flag.Bool("alone", false, "leave out the reference release")
@@ -33,19 +39,26 @@ var (
 type part struct {
 	name string
 	size probe.Size
+	// isAlone leaves out the reference release.
+	isAlone bool
 }
 
-// These parts give the ratios of restarts and reports.
+// These parts give the figures. The last two have a tenth of the VMs of the first.
 const (
-	longPart     = "long"
-	importedPart = "imported"
+	largePart    = "large"
+	tabsPart     = "tabs"
+	fewHostsPart = "few-hosts"
+	fewVMsPart   = "few-vms"
 )
 
 var parts = []part{
-	{"small", probe.Size{Hosts: 3, VMsPerHost: 10, Days: 8}},
-	{longPart, probe.Size{Hosts: 3, VMsPerHost: 10, Days: 90}},
-	{importedPart, probe.Size{Hosts: 3, VMsPerHost: 100, Days: 90, IsImported: true}},
-	{"large", probe.Size{Hosts: 30, VMsPerHost: 100, Days: 8}},
+	{name: "small", size: probe.Size{Hosts: 3, VMsPerHost: 10, Days: 8}},
+	{name: "long", size: probe.Size{Hosts: 3, VMsPerHost: 10, Days: 90}},
+	{name: "imported", size: probe.Size{Hosts: 3, VMsPerHost: 100, Days: 90, IsImported: true}},
+	{name: largePart, size: probe.Size{Hosts: 30, VMsPerHost: 100, Days: 8}},
+	{name: tabsPart, size: probe.Size{Hosts: 12, VMsPerHost: 60, Days: 8}},
+	{name: fewHostsPart, size: probe.Size{Hosts: 3, VMsPerHost: 100, Days: 8}, isAlone: true},
+	{name: fewVMsPart, size: probe.Size{Hosts: 30, VMsPerHost: 10, Days: 8}, isAlone: true},
 }
 
 // result is that of one part.
@@ -133,9 +146,10 @@ func measurePart(ctx context.Context, probes *programs, p part) error {
 	}
 
 	o.Prepares, o.Requests = false, *requests
+	o.HasTabs = p.name == tabsPart
 	o.SkipsTraining = o.Hosts*o.VMsPerHost > maxTrainedVMs
 
-	measured, err := measureReleases(ctx, probes, o)
+	measured, err := measureReleases(ctx, probes, o, p.isAlone || *isAlone)
 	if err != nil {
 		return err
 	}
@@ -143,7 +157,7 @@ func measurePart(ctx context.Context, probes *programs, p part) error {
 	return results.Add(p.name, measured)
 }
 
-func measureReleases(ctx context.Context, probes *programs, o probe.Options) (result, error) {
+func measureReleases(ctx context.Context, probes *programs, o probe.Options, isAlone bool) (result, error) {
 	measured := result{Size: o.Size, Seed: o.Seed}
 	profiled := o
 	profiled.Profiles = *profiles
@@ -153,7 +167,7 @@ func measureReleases(ctx context.Context, probes *programs, o probe.Options) (re
 		return measured, err
 	}
 
-	if *isAlone {
+	if isAlone {
 		err = takeTurns(current)
 		measured.Current = current.costs
 

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 
 	"headroom/tests/testutil"
 )
@@ -35,13 +34,6 @@ func main() {
 	})
 }
 `
-
-// referenceImports has the packages that the probe uses, and that were elsewhere in the reference.
-var referenceImports = strings.NewReplacer(
-	`"headroom/agent/simulated"`, `simulated "headroom/internal/hostmodel"`,
-	`"headroom/tests/testutil"`, `testutil "headroom/tests/pipes"`,
-	"testutil.ListenInMemory", "testutil.Listen",
-)
 
 // programs are the probes of both releases.
 type programs struct {
@@ -75,8 +67,7 @@ func copyProbe(tree string) error {
 
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		adapted := referenceImports.Replace(string(text))
-		errs = append(errs, err, os.WriteFile(filepath.Join(tree, file), []byte(adapted), 0o644))
+		errs = append(errs, err, os.WriteFile(filepath.Join(tree, file), text, 0o644))
 	}
 
 	return errors.Join(errs...)

@@ -17,16 +17,16 @@ import (
 // The names of the costs that are no requests.
 const (
 	firstStart = "first start"
-	Restart    = "restart"
-	// rest is as long as Restart, and shows how much of that is the agents' ordinary work.
+	restart    = "restart"
+	// rest is as long as restart, and shows how much of that is the agents' ordinary work.
 	rest = "at rest"
 )
 
 const (
 	firstStartTime = 6 * time.Minute
 	restartTime    = 30 * time.Second
-	// largeStartTime lets the agents of a larger cluster measure all VMs. It ends between two samples.
-	largeStartTime = 91*time.Second + time.Second/3
+	// largeStartTime lets the agents of a larger cluster collect examples for their slots. It ends between two samples.
+	largeStartTime = 5*time.Minute + 31*time.Second + time.Second/3
 	// requestTime is shortly before an interval of the history ends, which renews all weeks and far forecasts.
 	requestTime = 9*time.Minute + 45*time.Second + time.Second/3
 )
@@ -37,6 +37,7 @@ type cluster struct {
 	opts   Options
 	meter  *meter
 	stores []*history.Store
+	plan   *api.ClusterPlan // nil: not asked yet
 	// scraper reads the metrics of the first host.
 	scraper *http.Client
 	// stopping is closed before the agents stop.
@@ -66,11 +67,13 @@ func runCluster(t *testing.T, o Options, m *meter, use func(*cluster)) {
 func (c *cluster) measureStarts() {
 	if c.opts.SkipsTraining {
 		c.meter.measureWork(firstStart, func() { c.runAgents(largeStartTime) })
+		c.meter.measureWork(rest, func() { time.Sleep(restartTime) })
+
 		return
 	}
 
 	c.meter.measureWork(firstStart, func() { c.runAgents(firstStartTime) })
-	c.meter.measureWork(Restart, func() {
+	c.meter.measureWork(restart, func() {
 		c.stopAgents()
 		c.runAgents(restartTime)
 	})
@@ -91,7 +94,7 @@ func (c *cluster) runAgents(length time.Duration) {
 
 		c.stores = append(c.stores, store)
 		h.EditOptions = func(parts *agent.Options) {
-			parts.Mesh = meteredMesh{parts.Mesh, c.meter}
+			parts.Mesh = meteredMesh{parts.Mesh, c.meter, h.Name}
 			parts.Listener = meteredListener{parts.Listener, c.meter}
 
 			if h == c.Hosts[0] {
@@ -140,6 +143,17 @@ func (c *cluster) checkAnswers() {
 			c.T.Fatalf("%s is not ready, so the costs would say nothing", h.Name)
 		}
 	}
+
+	for _, h := range c.Hosts {
+		if slots := sites.Ask[api.List[api.Slot]](
+			h,
+			"GET /slots",
+			nil,
+		).Items; c.opts.SkipsTraining &&
+			!slots[0].Measured {
+			c.T.Fatalf("%s has no examples for its slots, so the costs would lack them", h.Name)
+		}
+	}
 }
 
 // untrainedHistory holds up the far forecaster, which alone reads three weeks in steps of five minutes.
@@ -153,27 +167,11 @@ func (h untrainedHistory) RangeSignals(
 	points map[history.Signal][]history.Point, vm string, signals []history.Signal,
 	from, to time.Time, step time.Duration,
 ) error {
-	if isTraining(from, to, step) && slices.Contains(signals, history.StorageRx) && to.Sub(from)%day != 0 {
-		return h.awaitStop()
+	isTraining := step == api.ImportStep && to.Sub(from)/day == 21 && to.Sub(from)%day != 0
+	if isTraining && slices.Contains(signals, history.StorageRx) {
+		<-h.stopping
+		return errors.New("the measurement has ended")
 	}
 
 	return h.Store.RangeSignals(points, vm, signals, from, to, step)
-}
-
-func isTraining(from, to time.Time, step time.Duration) bool {
-	return step == api.ImportStep && to.Sub(from)/day == 21
-}
-
-func (h untrainedHistory) awaitStop() error {
-	<-h.stopping
-	return errors.New("the measurement has ended")
-}
-
-// Range implements agent.Store. The reference release trains with it.
-func (h untrainedHistory) Range(key history.Key, from, to time.Time, step time.Duration) ([]history.Point, error) {
-	if isTraining(from, to, step) {
-		return nil, h.awaitStop()
-	}
-
-	return h.Store.Range(key, from, to, step)
 }

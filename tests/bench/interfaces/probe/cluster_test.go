@@ -17,7 +17,7 @@ func TestCapacityWithARunwayIsCheap(t *testing.T) {
 	o := Options{Size: Size{Hosts: 6, VMsPerHost: 20, Days: 8}, Seed: 1, Dir: t.TempDir(), SkipsTraining: true}
 	prepareHistory(t, o)
 
-	runCluster(t, o, &meter{turns: strings.NewReader("12"), costs: io.Discard}, func(c *cluster) {
+	runCluster(t, o, &meter{turns: strings.NewReader("123"), costs: io.Discard}, func(c *cluster) {
 		c.measureStarts()
 
 		var capacity api.Capacity

@@ -13,6 +13,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"headroom/agent"
 	"headroom/mesh"
@@ -21,8 +24,10 @@ import (
 
 // Cost is what the client and all agents together spend on a request or a start.
 type Cost struct {
-	Name           string
-	CPUSeconds     float64
+	Name       string
+	CPUSeconds float64
+	// PeerCPUSeconds is the part of CPUSeconds in which other hosts answer the asked one.
+	PeerCPUSeconds float64
 	AllocatedBytes uint64
 	// Calls and MeshBytes are between hosts, and SocketBytes between the client and the agents.
 	Calls       int64
@@ -30,11 +35,16 @@ type Cost struct {
 	SocketBytes int64
 	// OutputBytes is the size of the page, or of what the command prints.
 	OutputBytes int64
+	// PlanSteps is only set for Plan.
+	PlanSteps int
 }
 
 // meter counts the traffic of all hosts.
 type meter struct {
 	calls, meshBytes, socketBytes, outputBytes atomic.Int64
+
+	askedHost atomic.Pointer[string]
+	peerTime  atomic.Int64 // a time.Duration
 
 	// turns has a byte for each measurement, and costs gets its result.
 	turns    io.Reader
@@ -43,42 +53,17 @@ type meter struct {
 	liveHeap uint64 // after the last collection between two requests
 }
 
-// measureWork includes what work has left to other goroutines.
-func (m *meter) measureWork(name string, work func()) Cost {
-	var before, after runtime.MemStats
-
+// takeTurn reports the cost to which measure adds.
+func (m *meter) takeTurn(name string, measure func(*Cost)) Cost {
 	synctest.Wait()
 
 	if _, err := m.turns.Read(make([]byte, 1)); err != nil {
 		log.Fatalf("wait for the turn: %v", err)
 	}
 
-	defer m.profiler.begin(name)()
+	cost := Cost{Name: name}
+	measure(&cost)
 
-	m.calls.Store(0)
-	m.meshBytes.Store(0)
-	m.socketBytes.Store(0)
-	m.outputBytes.Store(0)
-	runtime.ReadMemStats(&before)
-
-	began := runner.CPUTime()
-
-	work()
-	synctest.Wait()
-
-	used := runner.CPUTime() - began
-
-	runtime.ReadMemStats(&after)
-
-	cost := Cost{
-		Name:           name,
-		CPUSeconds:     used.Seconds(),
-		AllocatedBytes: after.TotalAlloc - before.TotalAlloc,
-		Calls:          m.calls.Load(),
-		MeshBytes:      m.meshBytes.Load(),
-		SocketBytes:    m.socketBytes.Load(),
-		OutputBytes:    m.outputBytes.Load(),
-	}
 	if err := json.NewEncoder(m.costs).Encode(cost); err != nil {
 		log.Fatalf("report a cost: %v", err)
 	}
@@ -86,8 +71,45 @@ func (m *meter) measureWork(name string, work func()) Cost {
 	return cost
 }
 
-// measureRequest does not let the garbage of earlier requests start a collection, which would drown a small request.
-func (m *meter) measureRequest(name string, send func()) {
+func (m *meter) measureWork(name string, work func()) Cost {
+	return m.takeTurn(name, func(cost *Cost) {
+		defer m.profiler.begin(name)()
+
+		m.addWork(cost, work)
+	})
+}
+
+// addWork includes what work has left to other goroutines.
+func (m *meter) addWork(cost *Cost, work func()) {
+	var before, after runtime.MemStats
+
+	synctest.Wait()
+
+	for _, counter := range []*atomic.Int64{&m.calls, &m.meshBytes, &m.socketBytes, &m.outputBytes, &m.peerTime} {
+		counter.Store(0)
+	}
+
+	runtime.ReadMemStats(&before)
+
+	began := runner.CPUTime()
+
+	work()
+	synctest.Wait()
+
+	cost.CPUSeconds += (runner.CPUTime() - began).Seconds()
+
+	runtime.ReadMemStats(&after)
+
+	cost.PeerCPUSeconds += time.Duration(m.peerTime.Load()).Seconds()
+	cost.AllocatedBytes += after.TotalAlloc - before.TotalAlloc
+	cost.Calls += m.calls.Load()
+	cost.MeshBytes += m.meshBytes.Load()
+	cost.SocketBytes += m.socketBytes.Load()
+	cost.OutputBytes += m.outputBytes.Load()
+}
+
+// collectGarbage keeps that of earlier requests from starting a collection, which would drown a small request.
+func (m *meter) collectGarbage() {
 	var stats runtime.MemStats
 
 	runtime.ReadMemStats(&stats)
@@ -97,13 +119,37 @@ func (m *meter) measureRequest(name string, send func()) {
 		runtime.ReadMemStats(&stats)
 		m.liveHeap = stats.HeapAlloc
 	}
-
-	m.measureWork(name, send)
 }
 
 type meteredMesh struct {
 	agent.Mesh
 	meter *meter
+	host  string
+}
+
+// Handle implements agent.Mesh.
+func (m meteredMesh) Handle(method string, handle mesh.Handler) {
+	m.Mesh.Handle(method, func(ctx context.Context, from mesh.HostID, body []byte) ([]byte, error) {
+		if asked := m.meter.askedHost.Load(); asked == nil || *asked == m.host {
+			return handle(ctx, from, body)
+		}
+
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+
+		began := readThreadTime()
+		defer func() { m.meter.peerTime.Add(readThreadTime() - began) }()
+
+		return handle(ctx, from, body)
+	})
+}
+
+func readThreadTime() (nanoseconds int64) {
+	var used unix.Timespec
+
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used) // every Linux has this clock
+
+	return used.Nano()
 }
 
 // Call implements agent.Mesh.

@@ -34,6 +34,8 @@ type Options struct {
 	Prepares bool
 	// SkipsTraining is for large clusters. Their agents have no far forecasts, sample less often, and do not restart.
 	SkipsTraining bool
+	// HasTabs measures pages that stay open, in place of single requests.
+	HasTabs bool
 	// Requests is a regular expression that selects the requests by name.
 	Requests string
 	// Profiles is the directory for a CPU profile of each measurement; empty: none is written.
