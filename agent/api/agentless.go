@@ -12,6 +12,10 @@ type AssessAccess struct {
 	// The server's certificate must have the SHA-256 Fingerprint, or without one be issued by Roots; nil: the system's.
 	Fingerprint []byte
 	Roots       *x509.CertPool
+	// ClusterCA has only the CA that the user gave. Other nodes are asked only if it vouches for their addresses.
+	ClusterCA *x509.CertPool
+	// CacheDir keeps statistics between runs; empty: none are kept.
+	CacheDir string
 	// Transport replaces the network in tests.
 	Transport http.RoundTripper
 }

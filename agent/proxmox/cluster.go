@@ -38,8 +38,8 @@ type cluster struct {
 	unreadMembers map[string]bool
 	// poolMembers are those of them that have rules from a resource pool.
 	poolMembers map[word]poolMember
-	// address is this node's in the cluster.
-	address netip.Addr
+	// addresses are those that the nodes have in the cluster.
+	addresses map[string]netip.Addr
 }
 
 type statusEntry struct {
@@ -112,7 +112,7 @@ func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) 
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (cluster, error) {
-		c := cluster{hasQuorum: true, online: map[string]bool{}}
+		c := cluster{hasQuorum: true, online: map[string]bool{}, addresses: map[string]netip.Addr{}}
 		status, err := getFromAPI[[]statusEntry](ctx, m, "/cluster/status")
 		if err != nil {
 			return c, err
@@ -123,10 +123,10 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 				c.name, c.hasQuorum = string(e.Name), e.Quorate != 0
 			case e.Local != 0:
 				c.node = string(e.Name)
-				c.address, _ = netip.ParseAddr(e.Address) // without it, the speed of copies is not known
 				fallthrough
 			default:
 				c.online[string(e.Name)] = e.Online != 0
+				c.addresses[string(e.Name)], _ = netip.ParseAddr(e.Address) // without it, the speed of copies is not known
 			}
 		}
 		if m.isRemote() {
@@ -168,7 +168,7 @@ func (m *Manager) readOptions(ctx context.Context, c *cluster) (options, error) 
 	return m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) {
 		o, err := getFromAPI[options](ctx, m, "/cluster/options")
 		if !m.isRemote() {
-			o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
+			o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.addresses[c.node]))
 		}
 		return o, err
 	})

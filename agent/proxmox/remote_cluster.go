@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,13 +33,18 @@ const (
 
 var errOffline = errors.New("it is offline; see `pvecm status`")
 
-// clusterReader reads a whole cluster through one of its nodes.
+// clusterReader reads a whole cluster through the node that the user has named. Only the statistics of guests may come
+// from other nodes.
 type clusterReader struct {
 	*session
 	request    api.AssessRequest
 	began      time.Time
 	privileges privileges
 	cluster    cluster
+	cache      rowCache
+	// named asks only the named node, and namedMonth has that node's own statistics.
+	named      *Manager
+	namedMonth []row
 	// nodes are those that have not failed so far.
 	nodes         []*remoteNode
 	guests        int
@@ -56,6 +62,7 @@ func ReadRemote(ctx context.Context, request api.AssessRequest) (*recording.Clus
 		return nil, nil, err
 	}
 	r := &clusterReader{session: s, request: request, began: time.Now()}
+	r.named = r.newNode("").manager
 	request.NoteProgress("Reading the configuration from " + s.server)
 	out, err := r.readOverview(ctx)
 	if err != nil {
@@ -69,10 +76,11 @@ func ReadRemote(ctx context.Context, request api.AssessRequest) (*recording.Clus
 		return nil, nil, fmt.Errorf("%d guests run, and an assessment reads at most %d: install agents", r.guests, maxRemoteGuests)
 	}
 	r.allowStatistics(r.guests, len(r.nodes))
+	r.visitGuests(ctx, func(n *remoteNode) []guest { return n.listed }, (*remoteNode).readGuestConfig)
 	r.visitNodes(ctx, (*remoteNode).readConfiguration)
 	r.nameProcessors()
 	r.assumeHiddenBridges()
-	r.visitNodes(ctx, (*remoteNode).readStatistics)
+	r.readStatistics(ctx)
 	if r.isOverBudget() {
 		return nil, nil, errOverBudget
 	}
@@ -98,11 +106,22 @@ func ReadRemote(ctx context.Context, request api.AssessRequest) (*recording.Clus
 	return out, managers, nil
 }
 
+// readStatistics does at once what Manager.Run does in the background, and fills the recording.
+func (r *clusterReader) readStatistics(ctx context.Context) {
+	r.cache = openRowCache(r.request.CacheDir, r.server, r.cluster.name, r.cluster.node, r.token)
+	r.namedMonth, _ = r.named.fetchStatistics(ctx, formatNodePath(r.cluster.node), monthOfMeans) // readDetails has the error
+
+	r.visitNodes(ctx, (*remoteNode).readDetails)
+	r.visitGuests(ctx, (*remoteNode).listActive, (*remoteNode).recordGuest)
+	r.visitNodes(ctx, (*remoteNode).recordHost)
+}
+
 // addYear asks for no more if the statistics do not even fill their month.
 func (r *clusterReader) addYear(ctx context.Context, out *recording.Cluster) {
 	var err error
 	if r.findHistoryLength() > 29*units.Day {
-		out.Year, err = r.nodes[0].manager.fetchYear(ctx, r.began)
+		r.request.NoteProgress("Reading the statistics of the last year")
+		out.Year, err = r.named.fetchYear(ctx, r.began)
 	}
 	if err != nil {
 		out.Unknowns = append(out.Unknowns, api.AssessUnknown{Subject: api.SubjectHistory, Text: fmt.Sprintf("The runway has only a month: %v.", err)})
@@ -124,7 +143,7 @@ func (r *clusterReader) findBusiestCores(ctx context.Context) (busiest recording
 
 	sums := map[number]recording.Cores{} // by the end of a row
 	for _, n := range r.nodes {
-		rows, err := n.manager.fetchStatistics(ctx, n.formatAPIPath(), "cf=MAX&timeframe=week")
+		rows, err := r.named.fetchStatistics(ctx, n.formatAPIPath(), weekOfPeaks)
 		rows = slices.DeleteFunc(rows, func(r row) bool { return r.CPU == nil || r.CPUs == nil })
 		if err != nil || len(rows) == 0 {
 			return recording.Cores(math.Inf(1))
@@ -157,7 +176,7 @@ func (r *clusterReader) listFullStorages(ctx context.Context) (full []api.FullSt
 
 // readOverview checks the token, and finds the nodes.
 func (r *clusterReader) readOverview(ctx context.Context) (*recording.Cluster, error) {
-	m := r.newNode("").manager
+	m := r.named
 	version, err := getFromAPI[struct{ Version word }](ctx, m, "/version")
 	if err != nil {
 		return nil, err
@@ -204,6 +223,33 @@ func (r *clusterReader) visitNodes(ctx context.Context, read func(*remoteNode, c
 		})
 	}
 	_ = readers.Wait() // the nodes have the errors
+	r.dropFailedNodes()
+}
+
+// visitGuests drops each node for one of whose guests read fails. All nodes take part at once, so a node with many
+// guests leaves no worker idle.
+func (r *clusterReader) visitGuests(
+	ctx context.Context,
+	list func(*remoteNode) []guest,
+	read func(*remoteNode, context.Context, *guest) error,
+) {
+	var nodes sync.WaitGroup
+	for _, n := range r.nodes {
+		nodes.Go(func() {
+			readers, ctx := errgroup.WithContext(ctx)
+			readers.SetLimit(maxRemoteCalls)
+			for _, g := range list(n) {
+				readers.Go(func() error { return read(n, ctx, &g) })
+			}
+			n.Failure = readers.Wait()
+		})
+	}
+
+	nodes.Wait()
+	r.dropFailedNodes()
+}
+
+func (r *clusterReader) dropFailedNodes() {
 	r.nodes = slices.DeleteFunc(r.nodes, func(n *remoteNode) bool { return n.Failure != nil })
 }
 

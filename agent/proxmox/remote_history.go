@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"net/url"
 	"slices"
@@ -12,12 +13,15 @@ import (
 	"headroom/internal/units"
 )
 
-func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Guest, error) {
+func (n *remoteNode) recordGuest(ctx context.Context, g *guest) error {
 	now := n.reader.began
 	s, err := n.manager.fetchGuestStatistics(ctx, n.Name, g, true)
 	if err != nil {
-		return nil, err
+		return err
 	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
 
 	out := s.record(&n.past, g)
 	out.ResidentMiB = float64(g.findResidentBytes()) / units.MiB
@@ -62,7 +66,10 @@ func (n *remoteNode) recordGuest(ctx context.Context, g *guest) (*recording.Gues
 		return r.MaxMemory.orNaN() / units.MiB
 	}
 	out.AllocatedMiB = newSeries(now, findAllocated, s.month)
-	return out, nil
+	n.Guests[g.id] = out
+
+	n.reader.request.NoteProgress(fmt.Sprintf("Reading the statistics of guest %d of %d", n.reader.readGuests.Add(1), n.reader.guests))
+	return nil
 }
 
 // discardRoughMemory returns the names of the VMs whose memory use it discards, because it may be far too low.
@@ -90,7 +97,7 @@ func (n *remoteNode) discardRoughMemory(ctx context.Context) (discarded []string
 func (n *remoteNode) recordPools(ctx context.Context) error {
 	pools, err := n.manager.StoragePools(ctx)
 	for _, pool := range pools {
-		rows, err := n.manager.fetchStatistics(ctx, n.formatAPIPath()+"/storage/"+url.PathEscape(pool.Name), monthOfMeans)
+		rows, err := n.reader.named.fetchStatistics(ctx, n.formatAPIPath()+"/storage/"+url.PathEscape(pool.Name), monthOfMeans)
 		if err != nil {
 			return err
 		}

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/ceph"
@@ -26,7 +27,12 @@ type remoteNode struct {
 	*recording.Host
 	reader  *clusterReader
 	manager *Manager
+	// direct asks the node itself; nil: the named node is asked. It is set at the first request for statistics.
+	direct     atomic.Pointer[session]
+	connecting sync.Once
 
+	// mu guards the rest, and Host, while the guests are visited.
+	mu     sync.Mutex
 	status nodeStatus
 	// listed and running both have the guests that run.
 	listed  []guest
@@ -107,17 +113,19 @@ func (n *remoteNode) readLists(ctx context.Context) (err error) {
 	return err
 }
 
-func (n *remoteNode) readConfiguration(ctx context.Context) error {
-	for _, g := range n.listed {
-		config, err := n.manager.fetchConfig(ctx, n.Name, g.reference())
-		if isNotHere(err) { // listUnreadGuests names it
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		n.configs[g.VMID] = config
+func (n *remoteNode) readGuestConfig(ctx context.Context, g *guest) error {
+	config, err := n.manager.fetchConfig(ctx, n.Name, g.reference())
+	if isNotHere(err) { // listUnreadGuests names it
+		return nil
 	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.configs[g.VMID] = config
+	return err
+}
+
+func (n *remoteNode) readConfiguration(ctx context.Context) error {
 	daemons, err := cephAPI{n.manager}.ListDaemons(ctx)
 	if err != nil && !errors.Is(err, ceph.ErrNoAccess) {
 		n.whyStaysOn = "it may run daemons of Ceph, which did not answer"
@@ -149,8 +157,8 @@ func (n *remoteNode) readBridges(ctx context.Context) error {
 	return err
 }
 
-// readStatistics does at once what Manager.Run does in the background, and fills the recording.
-func (n *remoteNode) readStatistics(ctx context.Context) (err error) {
+// readDetails reads what the statistics of the node's guests are converted with.
+func (n *remoteNode) readDetails(ctx context.Context) (err error) {
 	m, r := n.manager, n.reader
 	if _, err := m.Domains(ctx); err != nil {
 		return err
@@ -165,32 +173,33 @@ func (n *remoteNode) readStatistics(ctx context.Context) (err error) {
 	cpu := &n.Present.CPU
 	*cpu = host.CPU{Online: threads, Threads: threads, Physical: min(threads, max(threads/2, int(n.status.CPU.Cores)))}
 	cpu.Cores = cpu.CountCores()
-	n.past, err = m.fetchNodeStatistics(ctx, n.Name, cpu, r.began)
+	n.past, err = r.named.fetchNodeStatistics(ctx, n.Name, cpu, r.began)
 	if err != nil {
 		return err
 	}
 
-	list, _ := m.list.Last()
-	for _, g := range list.listActive() {
+	for _, g := range n.listActive() {
 		if err := m.readDetails(ctx, n.Name, &g); err != nil && !isNotHere(err) {
 			return err
 		}
-		if n.Guests[g.id], err = n.recordGuest(ctx, &g); err != nil {
-			return err
-		}
-		r.request.NoteProgress(fmt.Sprintf("Reading the statistics of guest %d of %d", r.readGuests.Add(1), r.guests))
 	}
-	if n.domains, err = m.Domains(ctx); err != nil {
+	return nil
+}
+
+func (n *remoteNode) listActive() []guest {
+	list, _ := n.manager.list.Last()
+	return list.listActive()
+}
+
+func (n *remoteNode) recordHost(ctx context.Context) (err error) {
+	if n.domains, err = n.manager.Domains(ctx); err != nil {
 		return err
 	}
 	if err := n.recordPools(ctx); err != nil {
 		return err
 	}
-	return n.recordHost(ctx)
-}
 
-func (n *remoteNode) recordHost(ctx context.Context) error {
-	rows, err := n.manager.fetchStatistics(ctx, n.formatAPIPath(), "cf=AVERAGE&timeframe=hour")
+	rows, err := n.reader.named.fetchStatistics(ctx, n.formatAPIPath(), "cf=AVERAGE&timeframe=hour")
 	if err != nil {
 		return err
 	}

@@ -18,13 +18,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"headroom/agent/api"
 	"headroom/agent/managed"
 	"headroom/internal/shell"
 )
 
 const (
-	// maxRemoteCalls is how many requests are open at once. The named node computes all statistics, and has only three workers.
+	// maxRemoteCalls is how many requests a node gets at once. It has only three workers.
 	maxRemoteCalls = 3
 	connectTimeout = 10 * time.Second
 	// statusNoConnection and those above it are pveproxy's, when it cannot forward a request to another node.
@@ -36,11 +38,12 @@ var (
 	errDisconnected = errors.New("the assessment has not read that; run the command again")
 )
 
-// session reads the API from another machine. It keeps all answers but statistics, so the managers of all nodes see
+// session reads the API of one node from another machine. It keeps all answers but statistics, so the managers of all nodes see
 // the same cluster, and ask nothing twice.
 type session struct {
-	replyBudget
+	*replyBudget
 	client  managed.RESTClient
+	calls   *semaphore.Weighted
 	server  string
 	token   string
 	answers sync.Map // func() (managed.RESTAnswer, error), by path
@@ -62,15 +65,29 @@ func newSession(access api.AssessAccess) (*session, error) {
 			api.ErrInvalid)
 	}
 	if access.Transport == nil {
-		access.Transport = &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
-			TLSClientConfig:     newTLSConfig(access),
-			TLSHandshakeTimeout: connectTimeout,
-			MaxIdleConnsPerHost: maxRemoteCalls,
-			IdleConnTimeout:     idleTimeout,
-		}
+		access.Transport = newTransport(newTLSConfig(access), connectTimeout)
 	}
-	return &session{client: managed.RESTClient{URL: "https://" + server + "/api2/json", Transport: access.Transport}, server: server, token: token}, nil
+	return openSession(server, token, access.Transport, new(replyBudget)), nil
+}
+
+func openSession(server, token string, transport http.RoundTripper, budget *replyBudget) *session {
+	return &session{
+		replyBudget: budget,
+		client:      managed.RESTClient{URL: "https://" + server + "/api2/json", Transport: transport},
+		calls:       semaphore.NewWeighted(maxRemoteCalls),
+		server:      server,
+		token:       token,
+	}
+}
+
+func newTransport(config *tls.Config, dialTimeout time.Duration) *http.Transport {
+	return &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig:     config,
+		TLSHandshakeTimeout: connectTimeout,
+		MaxIdleConnsPerHost: maxRemoteCalls,
+		IdleConnTimeout:     idleTimeout,
+	}
 }
 
 // parseServer returns the host and port of a name, or of an address as the browser shows it.
@@ -121,14 +138,21 @@ func (s *session) sendRequest(ctx context.Context, method, path string) (managed
 	if method != http.MethodGet {
 		return managed.RESTAnswer{}, errOnlyGET
 	}
-	if isStatistics(path) {
-		return s.fetchAnswer(ctx, path)
-	}
 	fetchOnce, _ := s.answers.LoadOrStore(path, sync.OnceValues(func() (managed.RESTAnswer, error) { return s.fetchAnswer(ctx, path) }))
 	return fetchOnce.(func() (managed.RESTAnswer, error))()
 }
 
+func (s *session) fetchRows(ctx context.Context, request statisticsRequest) ([]row, error) {
+	answer, err := s.fetchAnswer(ctx, request.formatPath())
+	return decodeRows(request.formatPath(), answer, err)
+}
+
 func (s *session) fetchAnswer(ctx context.Context, path string) (managed.RESTAnswer, error) {
+	if err := s.calls.Acquire(ctx, 1); err != nil {
+		return managed.RESTAnswer{}, err
+	}
+	defer s.calls.Release(1)
+
 	switch {
 	case s.isOverBudget():
 		return managed.RESTAnswer{}, errOverBudget

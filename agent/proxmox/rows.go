@@ -31,13 +31,44 @@ type row struct {
 	TotalSpace *number `json:"total"`
 }
 
+func (r row) isBlank() bool { return r == row{Time: r.Time} }
+
 // maxRows is far more than any timeframe has.
 const maxRows = 10_000
 
-// fetchStatistics returns the rows of a guest, a node or a storage.
-func (m *Manager) fetchStatistics(ctx context.Context, path, query string) ([]row, error) {
-	path += "/rrddata?" + query
-	answer, err := m.sendRequest(ctx, http.MethodGet, path, nil)
+// statisticsRequest asks for the rows of a guest, a node or a storage.
+type statisticsRequest struct {
+	subject string // its path
+	query   string
+	// created is the Unix time before which the rows belong to another guest; 0: all rows count.
+	created number
+}
+
+func (r statisticsRequest) formatPath() string { return r.subject + "/rrddata?" + r.query }
+
+func (m *Manager) fetchStatistics(ctx context.Context, subject, query string) ([]row, error) {
+	return m.fetchRows(ctx, statisticsRequest{subject: subject, query: query})
+}
+
+// fetchRows empties the rows that begin before the creation.
+func (m *Manager) fetchRows(ctx context.Context, request statisticsRequest) (rows []row, err error) {
+	if m.isRemote() {
+		rows, err = m.remote.readRows(ctx, request)
+	} else {
+		answer, errAnswer := m.sendRequest(ctx, http.MethodGet, request.formatPath(), nil)
+		rows, err = decodeRows(request.formatPath(), answer, errAnswer)
+	}
+
+	for i := range rows {
+		if rows[max(0, i-1)].Time < request.created {
+			rows[i] = row{Time: rows[i].Time}
+		}
+	}
+	return rows, err
+}
+
+// decodeRows takes the outcome of a request.
+func decodeRows(path string, answer managed.RESTAnswer, err error) ([]row, error) {
 	if managed.StatusOf(err) == http.StatusInternalServerError { // it has none, and would say so again
 		return nil, nil
 	}

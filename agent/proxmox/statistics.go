@@ -16,6 +16,8 @@ import (
 
 const (
 	monthOfMeans = "cf=AVERAGE&timeframe=month"
+	monthOfPeaks = "cf=MAX&timeframe=month"
+	weekOfPeaks  = "cf=MAX&timeframe=week"
 	// longestRow is the step of a month in version 8.
 	longestRow = 12 * time.Hour
 	// maxRowStep is the longest step that still shows the course of a day.
@@ -81,29 +83,18 @@ type meanRows struct{ month, week, day []row }
 
 // fetchMeans leaves out the figures before a time.
 func (m *Manager) fetchMeans(ctx context.Context, path string, since number) (means meanRows, err error) {
-	means.month, err = m.fetchRows(ctx, path, monthOfMeans, since)
+	means.month, err = m.fetchRows(ctx, statisticsRequest{path, monthOfMeans, since})
 	if err != nil || isDetailed(means.month) {
 		return means, err
 	}
 
-	means.week, err = m.fetchRows(ctx, path, "cf=AVERAGE&timeframe=week", since)
+	means.week, err = m.fetchRows(ctx, statisticsRequest{path, "cf=AVERAGE&timeframe=week", since})
 	if err != nil || !needsFinerRows(means.week) { // otherwise single minutes would replace the means of half hours
 		return means, err
 	}
 
-	means.day, err = m.fetchRows(ctx, path, "cf=AVERAGE&timeframe=day", since)
+	means.day, err = m.fetchRows(ctx, statisticsRequest{path, "cf=AVERAGE&timeframe=day", since})
 	return means, err
-}
-
-// fetchRows empties the rows that begin before a time.
-func (m *Manager) fetchRows(ctx context.Context, path, query string, since number) ([]row, error) {
-	rows, err := m.fetchStatistics(ctx, path, query)
-	for i := range rows {
-		if rows[max(0, i-1)].Time < since {
-			rows[i] = row{Time: rows[i].Time}
-		}
-	}
-	return rows, err
 }
 
 func (r meanRows) listBusy(now time.Time) recording.Tiers[recording.Threads] {
@@ -140,7 +131,7 @@ func (m *Manager) fetchNodeStatistics(ctx context.Context, name string, hardware
 // guestStatistics are the rows of a guest since its creation.
 type guestStatistics struct {
 	meanRows
-	// peaks are those of a month for a VM, and of a week for a container.
+	// peaks are those of a month for a VM whose size is judged, and otherwise those of a week.
 	peaks []row
 }
 
@@ -153,10 +144,10 @@ func (m *Manager) fetchGuestStatistics(ctx context.Context, node string, g *gues
 
 	switch {
 	case err != nil:
-	case g.isContainer:
-		s.peaks, err = m.fetchRows(ctx, path, "cf=MAX&timeframe=week", created)
+	case g.isContainer, m.isRemote() && m.remote.reader.request.ReportPeriod == 0:
+		s.peaks, err = m.fetchRows(ctx, statisticsRequest{path, weekOfPeaks, created})
 	default:
-		s.peaks, err = m.fetchRows(ctx, path, "cf=MAX&timeframe=month", created)
+		s.peaks, err = m.fetchRows(ctx, statisticsRequest{path, monthOfPeaks, created})
 	}
 	return s, err
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"headroom/agent/driver"
 	"headroom/agent/trend"
 	"headroom/internal/units"
@@ -55,17 +57,29 @@ func (m *Manager) fetchYear(ctx context.Context, now time.Time) (trend.Year, err
 }
 
 // fetchGuestYears samples the running guests evenly by their IDs. Their statistics outlast the removal of a node.
-func (m *Manager) fetchGuestYears(ctx context.Context, c *cluster, now time.Time) (years []trend.Series) {
+func (m *Manager) fetchGuestYears(ctx context.Context, c *cluster, now time.Time) []trend.Series {
 	running := slices.SortedFunc(maps.Values(c.resources), func(a, b resource) int { return cmp.Compare(a.VMID, b.VMID) })
 	running = slices.DeleteFunc(running, func(g resource) bool { return g.Status != "running" })
 
 	count := min(len(running), sampledGuests)
-	for i := range count {
+	years := make([]trend.Series, count)
+
+	var readers errgroup.Group
+	readers.SetLimit(1) // an agent is in no hurry
+	if m.isRemote() {
+		readers.SetLimit(maxRemoteCalls)
+	}
+
+	for i := range years {
 		listed := running[i*len(running)/count]
 		g := guest{VMID: listed.VMID, isContainer: listed.Type == "lxc"}
-		rows, _ := m.fetchStatistics(ctx, guestPath(string(listed.Node), g.reference()), yearOfMeans) // it may just have left
-		years = append(years, spreadOverHours(rows, now, row.findUsedMiB))
+		readers.Go(func() error {
+			rows, err := m.fetchStatistics(ctx, guestPath(string(listed.Node), g.reference()), yearOfMeans)
+			years[i] = spreadOverHours(rows, now, row.findUsedMiB)
+			return err
+		})
 	}
+	_ = readers.Wait() // a guest may just have left
 	return years
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,9 +28,9 @@ const agentlessExample = "--proxmox https://pve1:8006"
 
 const agentlessHelp = `
 
-With --proxmox, the command needs no agents. It reads a cluster of Proxmox VE through the
-API of one node, with GET requests only. The token needs the role PVEAuditor on /, and comes
-from --proxmox-token-file or ` + tokenVariable + `, as USER@REALM!NAME=SECRET.`
+With --proxmox, the command needs no agents. It reads the API of Proxmox VE with GET requests
+only, and keeps statistics in ~/.cache/headroom. The token needs the role PVEAuditor on /, and
+comes from --proxmox-token-file or ` + tokenVariable + `, as USER@REALM!NAME=SECRET.`
 
 var (
 	errAgentlessReserve = fmt.Errorf("%w: only agents can reserve a slot; with --proxmox, place several VMs together with --count", cli.ErrUsage)
@@ -51,7 +52,7 @@ func (f *agentlessFlags) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.url, "proxmox", "", "assess a cluster without agents, through the node at this `URL` (default port: 8006)")
 	flags.StringVar(&f.tokenFile, "proxmox-token-file", "", "`file` with the API token (default: the value of "+tokenVariable+")")
-	flags.StringVar(&f.caFile, "proxmox-ca", "", "also trust the CA in this `file`, a copy of /etc/pve/pve-root-ca.pem")
+	flags.StringVar(&f.caFile, "proxmox-ca", "", "trust the CA in this `file` on all nodes: a copy of /etc/pve/pve-root-ca.pem")
 	flags.StringVar(&f.fingerprint, "proxmox-fingerprint", "", "trust only the certificate with this SHA-256 `fingerprint`")
 }
 
@@ -115,8 +116,13 @@ func (f *agentlessFlags) readAccess() (access api.AssessAccess, err error) {
 		return access, fmt.Errorf("%w: --proxmox-fingerprint: give the 32 pairs of hexadecimal digits that `pvenode cert info` shows", cli.ErrUsage)
 	}
 	if access.Token, err = f.readToken(); err == nil && f.caFile != "" {
-		access.Roots, err = f.readRoots()
+		access.Roots, access.ClusterCA, err = f.readRoots()
 	}
+
+	if dir, err := os.UserCacheDir(); err == nil {
+		access.CacheDir = filepath.Join(dir, "headroom", "proxmox")
+	}
+
 	return access, err
 }
 
@@ -141,17 +147,18 @@ func (f *agentlessFlags) readToken() (string, error) {
 }
 
 // readRoots keeps the system's CAs, since a node may show a certificate from ACME in place of its own.
-func (f *agentlessFlags) readRoots() (*x509.CertPool, error) {
+func (f *agentlessFlags) readRoots() (roots, given *x509.CertPool, _ error) {
 	text, err := fileio.ReadAtMost(f.caFile, fileio.MaxSecret)
 	if err != nil {
-		return nil, fmt.Errorf("--proxmox-ca: %w", err)
+		return nil, nil, fmt.Errorf("--proxmox-ca: %w", err)
 	}
-	roots, err := x509.SystemCertPool()
+	roots, err = x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("--proxmox-ca: %s has no certificate in PEM format: copy /etc/pve/pve-root-ca.pem from a node", f.caFile)
+	given = x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) || !given.AppendCertsFromPEM(text) {
+		return nil, nil, fmt.Errorf("--proxmox-ca: %s has no certificate in PEM format: copy /etc/pve/pve-root-ca.pem from a node", f.caFile)
 	}
-	return roots, nil
+	return roots, given, nil
 }

@@ -65,6 +65,7 @@ func TestRecordedClusters(t *testing.T) {
 }
 
 func reportOnSnapshot(t *testing.T, snapshot proxmox.Snapshot) *recordedReport {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Chdir(t.TempDir())
 	server, err := snapshot.Serve(".")
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestCommandsWithoutAgents(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Chdir(t.TempDir())
 	server, err := proxmox.Standalone{Nodes: 2, Guests: 3, Version: 8}.Serve(".")
 	if err != nil {
@@ -66,6 +67,10 @@ func TestCommandsWithoutAgents(t *testing.T) {
 			t.Errorf("%s exits with %d, want %d and %q:\n%s", test.args, code, test.code, test.want, out)
 		}
 	}
+
+	if kept, err := os.ReadDir(os.Getenv("XDG_CACHE_HOME") + "/headroom/proxmox"); len(kept) == 0 {
+		t.Errorf("no statistics are kept: %v", err)
+	}
 }
 
 func TestCommandsPrintTheHARules(t *testing.T) {
@@ -73,6 +78,7 @@ func TestCommandsPrintTheHARules(t *testing.T) {
 		8: "\nha-manager set vm:111 --group recover-vm-111\n",
 		9: "`ha-manager rules add node-affinity recover-vm-111 --resources vm:111 --nodes 'pve1,pve2' --strict 1`",
 	} {
+		t.Setenv("XDG_CACHE_HOME", t.TempDir())
 		t.Chdir(t.TempDir())
 		server, err := proxmox.Standalone{Nodes: 3, Guests: 12, Version: version, Replicated: 1}.Serve(".")
 		if err != nil {

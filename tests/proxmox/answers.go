@@ -17,7 +17,7 @@ func (c *Cluster) getStatus(r *request) (any, error) {
 		"quorate": toNumber(c.isQuorate(r.local) && c.expectedVotes == 0)}}
 	for i, node := range c.nodeNames() {
 		out = append(out, object{"type": "node", "id": "node/" + node, "name": node,
-			"nodeid": i + 1, "level": "", "ip": fmt.Sprint("127.0.0.", i+2),
+			"nodeid": i + 1, "level": "", "ip": findNodeAddress(i).String(),
 			"online": toNumber(c.seesOnline(r.local, node)), "local": toNumber(node == r.local)})
 	}
 	return out, nil

@@ -53,6 +53,9 @@ func ReadSnapshot(file string) (s Snapshot, _ error) {
 
 var recordedTime = regexp.MustCompile(`"(time|starttime|endtime|timestamp|last_update|next-run)": ?\d+`)
 
+// recordedAddress is that of a node, to which an assessment would connect.
+var recordedAddress = regexp.MustCompile(`"ip":\s*"[^"]*"`)
+
 // Serve is as Standalone.Serve. It moves the recorded times to the present, by whole rows of the statistics.
 func (s Snapshot) Serve(dir string) (*httptest.Server, error) {
 	shift := int64(time.Since(time.Unix(s.Time, 0)).Truncate(30 * time.Minute).Seconds())
@@ -65,9 +68,10 @@ func (s Snapshot) Serve(dir string) (*httptest.Server, error) {
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		reply := s.findReply(strings.TrimPrefix(r.URL.Path, "/api2/json"), r.URL.Query())
 		w.WriteHeader(reply.Status)
-		_, _ = w.Write(recordedTime.ReplaceAllFunc(reply.Body, shiftTime)) // the client may be gone
+		body := recordedAddress.ReplaceAll(reply.Body, []byte(`"ip":""`))
+		_, _ = w.Write(recordedTime.ReplaceAllFunc(body, shiftTime)) // the client may be gone
 	}
-	return serveWithFiles(http.HandlerFunc(answer), dir)
+	return serveWithFiles(dir, nodeServer{http.HandlerFunc(answer), issueCertificate(1)})
 }
 
 // findReply takes a node's tasks from the cluster's list, and answers for missing statistics as for a missing file.

@@ -1,15 +1,9 @@
 package proxmox
 
 import (
-	"encoding/pem"
-	"errors"
 	"fmt"
-	"io"
-	"log"
 	"math/rand/v2"
-	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -32,26 +26,17 @@ type Standalone struct {
 	HasOverload bool
 }
 
-// Serve answers on a free port of 127.0.0.1, and writes the files token and pve-root-ca.pem to a directory.
+// Serve answers on a free port of 127.0.0.1 as pve1, and on the same port of the other nodes' loopback addresses. It
+// writes the files token and pve-root-ca.pem to a directory.
 func (s Standalone) Serve(dir string) (*httptest.Server, error) {
-	return serveWithFiles(s.buildCluster().newHandler("pve1"), dir)
-}
+	c := s.buildCluster()
+	certificate := issueCertificate(len(c.nodes))
 
-func serveWithFiles(handler http.Handler, dir string) (*httptest.Server, error) {
-	server := startTLS(handler)
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	if err := errors.Join(writeFile(filepath.Join(dir, "token"), token+"\n"), writeFile(filepath.Join(dir, "pve-root-ca.pem"), string(ca))); err != nil {
-		server.Close()
-		return nil, err
+	var nodes []nodeServer
+	for _, name := range c.nodes {
+		nodes = append(nodes, nodeServer{c.newHandler(name), certificate})
 	}
-	return server, nil
-}
-
-func startTLS(handler http.Handler) *httptest.Server {
-	server := httptest.NewUnstartedServer(handler)
-	server.Config.ErrorLog = log.New(io.Discard, "", 0)
-	server.StartTLS()
-	return server
+	return serveWithFiles(dir, nodes...)
 }
 
 func (s Standalone) buildCluster() *Cluster {

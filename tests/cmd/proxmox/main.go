@@ -1,4 +1,4 @@
-// Command serve runs the API of the mock of Proxmox VE on 127.0.0.1, to try `headroom report --proxmox`. It needs no root.
+// Command serve runs the API of the mock of Proxmox VE on loopback addresses, to try `headroom report --proxmox`. It needs no root.
 package main
 
 import (
