@@ -13,14 +13,26 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/driver"
 	"headroom/tests/bench/report"
 	"headroom/tests/proxmox"
+	"headroom/tests/testutil"
 )
 
-const costMethod = "The real program reads 12 nodes and 600 guests of version 9, with a month of statistics, over HTTPS. The mock shares the machine. " +
-	"It delays each reply with a VM's statistics by 128 ms, as a trial node did, which is most of the time. The JSON line has the worst run."
+const referenceRelease = "0.10.0"
 
-var largeCluster = proxmox.Standalone{Nodes: 12, Guests: 600, Version: 9, HasLatency: true}
+const costMethod = "The real program reads 16 nodes and 1,500 guests of version 9, with a month of statistics, over HTTPS, and reaches each node. " +
+	"The mock shares the machine. It delays each reply with a VM's statistics by 128 ms, as a trial node did. " +
+	"All runs are within one half hour: after its end, all statistics have a new row, and a run costs as much as the first. " +
+	"Release " + referenceRelease + " keeps nothing, so its one report is the divisor of both ratios."
+
+var largeCluster = proxmox.Standalone{Nodes: 16, Guests: 1500, Version: 9, HasLatency: true}
+
+const (
+	repeatTime = 5 * time.Minute
+	// rowTime is the step of the statistics, and costTime is enough for all runs.
+	rowTime, costTime = 30 * time.Minute, 8 * time.Minute
+)
 
 type cost struct {
 	Seconds    float64 `json:"seconds"`
@@ -28,45 +40,93 @@ type cost struct {
 	PeakMiB    int64   `json:"peak_mib"`
 }
 
-func measureCosts(ctx context.Context, page *report.Page, bin string, runs int) (map[string]cost, error) {
+type costFigures struct {
+	Costs         map[string]cost `json:"costs,omitempty"` // by run
+	FirstRatio    float64         `json:"first_assessment_ratio,omitempty"`
+	RepeatedRatio float64         `json:"repeated_assessment_ratio,omitempty"`
+}
+
+// The runs from which the ratios follow.
+const (
+	firstRun     = "report"
+	referenceRun = "report of " + referenceRelease
+	repeatedRun  = "report, five minutes later"
+)
+
+func measureCosts(ctx context.Context, page *report.Page, bin string) (out costFigures, _ error) {
 	dir, err := os.MkdirTemp("", "assess")
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	defer os.RemoveAll(dir)
+
+	reference, err := testutil.BuildRelease(ctx, referenceRelease, dir)
+	if err != nil {
+		return out, err
+	}
+
 	server, err := largeCluster.Serve(dir)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	defer server.Close()
-	worst := map[string]cost{}
-	table := "| command | run | seconds | CPU seconds | peak memory (MiB) |\n| --- | --: | --: | --: | --: |\n"
-	for _, command := range []string{"report", "capacity"} {
-		for run := range runs {
-			c, err := measureCommand(exec.CommandContext(ctx, bin, command, "--json", "--proxmox", server.URL,
-				"--proxmox-ca", filepath.Join(dir, "pve-root-ca.pem"), "--proxmox-token-file", filepath.Join(dir, "token")))
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", command, err)
-			}
-			table += fmt.Sprintf("| %s | %d | %g | %g | %d |\n", command, run+1, c.Seconds, c.CPUSeconds, c.PeakMiB)
-			before := worst[command]
-			worst[command] = cost{max(before.Seconds, c.Seconds), max(before.CPUSeconds, c.CPUSeconds), max(before.PeakMiB, c.PeakMiB)}
-		}
+
+	began := time.Now()
+	if nextRow := began.Truncate(rowTime).Add(rowTime); nextRow.Sub(began) < costTime {
+		began = nextRow
 	}
+
+	out.Costs = map[string]cost{}
+	table := "| run | seconds | CPU seconds | peak memory (MiB) |\n| --- | --: | --: | --: |\n"
+
+	for _, run := range []struct {
+		name, program, command string
+		notBefore              time.Time
+	}{
+		{firstRun, bin, "report", began},
+		{"capacity, after it", bin, "capacity", began},
+		{referenceRun, reference, "report", began},
+		{repeatedRun, bin, "report", began.Add(repeatTime)},
+	} {
+		driver.Sleep(ctx, time.Until(run.notBefore))
+
+		cmd := exec.CommandContext(ctx, run.program, run.command, "--json", "--proxmox", server.URL,
+			"--proxmox-ca", filepath.Join(dir, "pve-root-ca.pem"), "--proxmox-token-file", filepath.Join(dir, "token"))
+		cmd.Env = []string{"XDG_CACHE_HOME=" + dir} // without GOGC
+
+		c, err := measureCommand(cmd)
+		if err != nil {
+			return out, fmt.Errorf("%s: %w", run.name, err)
+		}
+
+		out.Costs[run.name] = c
+		table += fmt.Sprintf("| %s | %.1f | %.1f | %d |\n", run.name, c.Seconds, c.CPUSeconds, c.PeakMiB)
+	}
+
 	page.ShowSection("Cost", costMethod, table)
-	return worst, nil
+
+	findRatio := func(run string) float64 {
+		return math.Round(1000*out.Costs[run].Seconds/out.Costs[referenceRun].Seconds) / 1000
+	}
+	out.FirstRatio, out.RepeatedRatio = findRatio(firstRun), findRatio(repeatedRun)
+
+	return out, nil
 }
 
 // measureCommand fails unless the answer is complete.
 func measureCommand(cmd *exec.Cmd) (cost, error) {
-	cmd.Env, cmd.Stderr = []string{}, os.Stderr // without GOGC
+	cmd.Stderr = os.Stderr
 	began := time.Now()
 	text, err := cmd.Output()
 	if err != nil {
 		return cost{}, err
 	}
 	state := cmd.ProcessState
-	out := cost{Seconds: math.Ceil(time.Since(began).Seconds()), CPUSeconds: math.Ceil((state.UserTime() + state.SystemTime()).Seconds())}
+	const precision = 100 * time.Millisecond
+	out := cost{
+		Seconds:    time.Since(began).Round(precision).Seconds(),
+		CPUSeconds: (state.UserTime() + state.SystemTime()).Round(precision).Seconds(),
+	}
 	out.PeakMiB = int64(state.SysUsage().(*syscall.Rusage).Maxrss) >> 10
 	var answer struct{ Agentless api.AssessFindings }
 	if err := json.Unmarshal(text, &answer); err != nil {

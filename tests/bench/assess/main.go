@@ -1,5 +1,5 @@
 // Command assess measures the assessment without agents, on the mock of Proxmox VE: whether its N+1 verdict is that of
-// installed agents, and its time and memory on a large cluster.
+// installed agents, and its time and memory on a large cluster, beside those of a reference release.
 package main
 
 import (
@@ -10,8 +10,8 @@ import (
 )
 
 type figures struct {
-	Verdicts *tally          `json:"verdicts,omitempty"`
-	Costs    map[string]cost `json:"costs,omitempty"` // by command
+	Verdicts *tally `json:"verdicts,omitempty"`
+	costFigures
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
@@ -20,10 +20,9 @@ func runBenchmark() {
 	bin := flag.String("bin", "bin/headroom", "the program")
 	clusters := flag.Uint64("clusters", 200, "number of random clusters")
 	first := flag.Uint64("first", 40001, "seed of the first random cluster")
-	runs := flag.Int("runs", 2, "number of runs of each command on the large cluster")
 	measure := func(ctx context.Context, r *runner.Run) (out figures, _ error) {
 		r.MeasurePart(ctx, "cost", func() (err error) {
-			out.Costs, err = measureCosts(ctx, r.Page, *bin, *runs)
+			out.costFigures, err = measureCosts(ctx, r.Page, *bin)
 			return err
 		})
 		r.MeasurePart(ctx, "verdicts", func() (err error) {
