@@ -4,7 +4,7 @@ SHELL := /bin/bash
 GO    ?= go
 BIN   := bin/headroom
 PREFIX ?= /usr/local
-BUILD_PROGRAM = $(GO) build -ldflags="-X main.packageVersion=$$(.ci/version)" -o $(BIN) ./cmd/headroom
+BUILD_PROGRAM = $(GO) build -ldflags="$(LINK_FLAGS) -X main.packageVersion=$$(.ci/version)" -o $(BIN) ./cmd/headroom
 
 # With this tag the program loads libvirt when it starts. It then builds without the
 # headers of libvirt, and also runs on machines without libvirt.
@@ -50,12 +50,17 @@ clean: ## remove everything that was built
 
 ## Try it
 
-play: bin/play ## show three simulated hosts in the web UI until Ctrl-C (HOSTS=12 runs more, without it); needs no root and no libvirt
+play: $(BIN) $(if $(HOSTS),bin/play) ## show three simulated hosts in the web UI until Ctrl-C (HOSTS=12 runs more, without it); needs no root and no libvirt
 	@$(if $(HOSTS),bin/play -hosts $(HOSTS),$(BIN) ui --demo)
 
-# After "make build" this target needs neither Go nor write access.
-bin/play: $(shell find agent bpf cmd internal mesh planner predict tests -name '*.go') $(wildcard cmd/headroom/ui/pages/*)
-	@$(MAKE) build
+# After "make build" these targets need neither Go nor write access. Without debug information, they link faster.
+SOURCES := $(shell find agent bpf cmd internal mesh planner predict -name '*.go') $(wildcard cmd/headroom/ui/pages/*)
+$(BIN): LINK_FLAGS = -s
+$(BIN): $(SOURCES)
+	$(BUILD_PROGRAM)
+
+bin/play: $(SOURCES) $(wildcard tests/cmd/play/*.go)
+	$(GO) build -ldflags=-s -o $@ ./tests/cmd/play
 
 demo: ## install QEMU and libvirt, run three real hypervisors, and show what headroom does; needs root, takes 5 minutes
 	@.ci/deps demo
@@ -175,10 +180,10 @@ bench-slots: ## where VMs start, slots and the loss of a host on recorded traces
 	@$(GO) run ./tests/bench/slots -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/capacity.md)
 
 # Runs with ARGS='-out bin/interfaces.jsonl -only PARTS' add up until all is measured.
-bench-interfaces: ## measure each read command, page and start beside release 0.9.0; writes tests/bench/results/interfaces.md (ARGS='-only long' for a part)
+bench-interfaces: ## measure each read command, page, open tab and start beside release 0.10.0; writes tests/bench/results/interfaces.md (ARGS='-only long' for a part)
 	@$(GO) run ./tests/bench/interfaces -doc tests/bench/results/interfaces.md $(ARGS)
 
-bench-assess: build ## compare report --proxmox with agents on the mock, and time it; writes tests/bench/results/assess.md (ARGS='-only cost' for a part)
+bench-assess: build ## compare report --proxmox with agents on the mock, and time it beside release 0.10.0; writes tests/bench/results/assess.md (ARGS='-only cost' for a part)
 	@GOGC=400 $(GO) run ./tests/bench/assess -bin $(BIN) -doc tests/bench/results/assess.md $(ARGS)
 
 bench-footprint: deps build ## measure what the agent costs on real libvirt, with libvirtd and QEMU; writes tests/bench/results/footprint.md
