@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -29,15 +30,29 @@ func (c Compressed) Handle(method string, fn mesh.Handler) {
 		if err != nil {
 			return nil, err
 		}
-		var compressed bytes.Buffer
-		writer, err := gzip.NewWriterLevel(&compressed, cmp.Or(c.Level, gzip.DefaultCompression))
-		if err != nil {
+		return c.compress(answer)
+	})
+}
+
+// idleWriters has those of each level. A new one allocates a megabyte, which costs more than most answers.
+var idleWriters [gzip.BestCompression + 1]sync.Pool
+
+func (c Compressed) compress(answer []byte) (_ []byte, err error) {
+	writer, isReused := idleWriters[c.Level].Get().(*gzip.Writer)
+	if !isReused {
+		if writer, err = gzip.NewWriterLevel(nil, cmp.Or(c.Level, gzip.DefaultCompression)); err != nil {
 			return nil, err
 		}
-		_, _ = writer.Write(answer) // Close reports its error
-		err = writer.Close()
-		return compressed.Bytes(), err
-	})
+	}
+	defer idleWriters[c.Level].Put(writer)
+
+	var compressed bytes.Buffer
+
+	writer.Reset(&compressed)
+	_, _ = writer.Write(answer) // Close reports its error
+	err = writer.Close()
+
+	return compressed.Bytes(), err
 }
 
 // Call invokes a method that was registered with Handle.
