@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/recording"
 )
 
 // allMetrics that are read, but are not part of a timeline.
@@ -91,7 +92,7 @@ type Store interface {
 
 // findDayStep returns the step in which whole days are read. A recording has nothing finer than its own.
 func findDayStep(store Store) time.Duration {
-	if recorded, ok := store.(interface{ RecordedStep() time.Duration }); ok {
+	if recorded, ok := store.(*recording.Host); ok {
 		return recorded.RecordedStep()
 	}
 	return coarseStep

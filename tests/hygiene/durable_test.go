@@ -14,6 +14,7 @@ var plainWriters = map[string]string{
 	"internal/fileio/durable.go":      "it is the one that syncs",
 	"agent/libvirt/tunnel/arrival.go": "its notes are in /run, and are about VMs that a power failure ends",
 	"agent/history/retain.go":         "it sets a damaged database aside, and would do so again",
+	"agent/proxmox/remote_cache.go":   "its files have checksums, and a damaged one is fetched again",
 }
 
 // TestKeptFilesAreSynced: what the agent and the cluster's tools keep is written by one function.
