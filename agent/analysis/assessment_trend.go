@@ -18,8 +18,8 @@ func findCrossing(t trend.Trend, now time.Time, level, limit float64) *time.Time
 }
 
 // findMemoryTrend follows the daily allocated memory of the cluster, as the runway does; nil: there is too little history.
-func findMemoryTrend(hosts []assessedHost, dailyMiB api.Values, now time.Time) *api.MemoryTrend {
-	t := trend.FitTrend(dailyMiB)
+func findMemoryTrend(hosts []assessedHost, history trend.History, now time.Time) *api.MemoryTrend {
+	_, t := history.FitTrends()
 	if t.Days < api.MinSizeDays {
 		return nil
 	}

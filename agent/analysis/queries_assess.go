@@ -52,7 +52,7 @@ func (s *Service) Assess(ctx context.Context, p api.Period, plan *api.ClusterPla
 	assessVMs(a, vms, p.To)
 	if len(withoutLoad) == 0 {
 		if history, missing := s.GatherLevels(ctx); len(missing) == 0 {
-			a.Trend = findMemoryTrend(hosts, history.AllocatedMiB, p.To)
+			a.Trend = findMemoryTrend(hosts, history, p.To)
 		}
 	}
 	slices.Reverse(a.Migrations)

@@ -35,27 +35,33 @@ func (p StoredPeak) describe() string {
 	return fmt.Sprintf("highest %s in %s (%s on %s)", load, units.Count(p.HistoryDays, "day"), p.formatAmount(p.Level), p.At.Local().Format(time.DateOnly))
 }
 
-// explainPeaks warns of the peaks that would not fit in a situation. With namesAll it names the others too.
-func explainPeaks(peaks []StoredPeak, situation string, namesAll bool) (sentences []string) {
+// explainPeaks says whether some peaks would fit in a situation.
+func explainPeaks(peaks []StoredPeak, situation string) (sentences []string) {
 	for _, p := range peaks {
 		left := p.formatAmount(p.Capacity) + " left " + situation
 		if p.Level > p.Capacity {
-			sentences = append(sentences, "Warning: the "+p.describe()+" exceeds the "+left+".")
-		} else if namesAll {
+			sentences = append(sentences, "The "+p.describe()+" exceeds the "+left+".")
+		} else {
 			sentences = append(sentences, "The "+p.describe()+" is within the "+left+".")
 		}
 	}
 	return sentences
 }
 
-// ExplainPeaks names the stored peaks and the guests that are off which would break N+1, and all of them after a scenario that keeps it.
-func (c Capacity) ExplainPeaks() []string {
-	const situation = "after a host failure"
+const afterFailure = "after a host failure"
 
-	namesAll := c.Scenario != nil && c.HasFailover()
-	sentences := explainPeaks(c.Peaks, situation, namesAll)
-	if c.Comeback.IsShort() || namesAll {
-		sentences = append(sentences, c.Comeback.explainFit(situation)...)
+// ExplainRecords names the highest load of the stored history. It may be of guests that are gone, so it is no risk.
+func (c Capacity) ExplainRecords() []string {
+	return explainPeaks(c.Peaks, afterFailure)
+}
+
+// ExplainRecords is Capacity.ExplainRecords for the hosts that remain.
+func (p DrainPlan) ExplainRecords() []string { return explainPeaks(p.Peaks, "during the drain") }
+
+// ExplainComeback names the guests that are off if they would break N+1, and after any scenario that keeps it.
+func (c Capacity) ExplainComeback() []string {
+	if c.Comeback.IsShort() || c.Scenario != nil && c.HasFailover() {
+		return c.Comeback.explainFit(afterFailure)
 	}
-	return sentences
+	return nil
 }

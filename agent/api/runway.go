@@ -224,6 +224,21 @@ func (r Runway) nameUnclear() string {
 	return strings.Join(unclear, " and ")
 }
 
+// littleMargin is the growth that a few new guests bring.
+const littleMargin = 0.1
+
+// IsTight reports whether a resource without a date may run out soon, because its growth is unclear and little of it is left.
+func (r Runway) IsTight(t RunwayTrend) bool {
+	if r.State != RunwayNoTrend || r.Margin == nil || !t.IsUnclear {
+		return false
+	}
+
+	if t.Resource == ResourceCPU {
+		return r.Margin.CPU < littleMargin
+	}
+	return r.Margin.Memory < littleMargin
+}
+
 // HasGrowth reports whether CPU demand or memory clearly grows.
 func (r Runway) HasGrowth() bool {
 	return slices.ContainsFunc(r.Trends, func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.PerDay > 0 })

@@ -130,6 +130,9 @@ func (c Capacity) Summary() string {
 	if verdict.State == "" {
 		verdict = c.JudgeFailover()
 	}
+	if len(verdict.Causes) == 0 && c.FailsAtUsualPeak() {
+		return "N+1 at risk: the cluster can tolerate the failure of any single host at last week's load, but not at the usual peak."
+	}
 	if len(verdict.Causes) == 0 {
 		return "N+1 OK: the cluster can tolerate the failure of any single host."
 	}

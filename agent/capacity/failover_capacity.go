@@ -144,7 +144,7 @@ func (s *FailoverChecker) findExamples(ctx context.Context, maxAge time.Duration
 	if err != nil {
 		return packing.Examples{}, err
 	}
-	found := s.surveyor.NewCluster(&g).CollectExamples()
+	found := s.surveyor.NewCluster(&g).AsExpected().CollectExamples()
 	s.examples.Store(&datedExamples{found, time.Now()})
 	return found, nil
 }

@@ -24,7 +24,7 @@ func (q *capacityQuery) addFates(ctx context.Context, out *api.Capacity) {
 	ctx, cancel := context.WithTimeout(ctx, fatesTime)
 	defer cancel()
 
-	byHost := q.comparer.NewCluster(ctx).PredictFates()
+	byHost := q.comparer.NewCluster(ctx).AsExpected().PredictFates()
 	if ctx.Err() != nil {
 		return
 	}

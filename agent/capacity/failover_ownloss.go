@@ -123,7 +123,7 @@ func (s *FailoverChecker) simulateOwnLoss(ctx context.Context, peers []cluster.H
 		return Unprotected{}, false
 	}
 	comparer := s.surveyor.NewComparer(&reports, nil)
-	cluster := comparer.NewCluster(ctx)
+	cluster := comparer.NewCluster(ctx).AsExpected()
 	count.Short, count.Tied = cluster.CountUnprotected(s.opts.ID)
 	if count.Short > 0 {
 		short, _ := packing.Changed{Cluster: cluster}.AtMeasuredUse().CountUnprotected(s.opts.ID)
@@ -156,7 +156,7 @@ func (s *FailoverChecker) simulateZoneLosses(ctx context.Context, peers []cluste
 		return nil
 	}
 	comparer := s.surveyor.NewComparer(&reports, nil)
-	short = comparer.NewCluster(ctx).ListShortZones()
+	short = comparer.NewCluster(ctx).AsExpected().ListShortZones()
 	if !s.canProveShortage(&reports, comparer) {
 		return nil
 	}

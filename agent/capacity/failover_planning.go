@@ -101,6 +101,7 @@ func (s *FailoverChecker) computeRunway(ctx context.Context, q *capacityQuery, c
 		Reports:    listRemaining(q.reports.Received, q.scenario),
 		AddedShare: q.addedShare,
 		History:    q.history,
+		Expected:   q.present.ExpectCPU(),
 		Storage:    c.Storage,
 		Remedy:     c.Remedy,
 		Repair:     q.repair,

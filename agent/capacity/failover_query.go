@@ -29,11 +29,12 @@ var errAnswerIsLate = errors.New("the time for the answer is up")
 
 // capacityQuery is the work on one api.Capacity.
 type capacityQuery struct {
-	survey   *Survey
-	reports  Reports
-	comparer *Comparer
-	present  *packing.Cluster
-	scenario packing.Scenario
+	survey      *Survey
+	reports     Reports
+	comparer    *Comparer
+	present     *packing.Cluster
+	scenario    packing.Scenario
+	hasScenario bool
 	// cluster is as it would be after the scenario, which adds addedCores to its demand. That is addedShare of it.
 	cluster    packing.Changed
 	addedCores planner.Cores
@@ -62,7 +63,7 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 
 	reports := survey.ListReports()
 	q := &capacityQuery{survey: survey, reports: reports, comparer: s.surveyor.NewCachingComparer(&reports)}
-	q.present = q.comparer.NewCluster(forLosses)
+	q.present = q.comparer.NewCluster(forLosses).AsExpected()
 	if err := q.applyScenario(&asked); err != nil {
 		return nil, err
 	}
@@ -93,6 +94,8 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 	if len(out.Silent)+len(out.Unplaced) == 0 {
 		out.Peaks = q.listPeaks()
 		out.Comeback = q.describeComeback()
+		out.Expected = q.judgeOlderWeeks(ctx, &out)
+		out.PastWeeks = q.history.ListPastWeeks()
 	}
 
 	sleepNotes := s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1")
@@ -115,7 +118,7 @@ func (q *capacityQuery) applyScenario(asked *api.Scenario) (err error) {
 	if q.scenario, err = resolveScenario(asked, q.reports.Received, ofVMs.Memory); err != nil {
 		return err
 	}
-	q.cluster = q.present.Apply(q.scenario)
+	q.cluster, q.hasScenario = q.present.Apply(q.scenario), true
 
 	_, before := q.present.SumCapacity()
 	_, after := q.cluster.SumCapacity()

@@ -37,7 +37,7 @@ func (q *capacityQuery) findRemedy(ctx context.Context, c *api.Capacity) *api.Fa
 
 	s := remedySearch{
 		capacityQuery: q,
-		present:       q.comparer.NewCluster(ctx),
+		present:       q.comparer.NewCluster(ctx).AsExpected(),
 		changed:       q.askUntil(ctx),
 		isLate:        func() bool { return ctx.Err() != nil },
 	}

@@ -39,7 +39,7 @@ type placing struct {
 // placeVMs places some of the question's VMs.
 func (s *Placer) placeVMs(ctx context.Context, p *placing, needs []planner.Need) []packing.Placement {
 	others := s.surveyor.NewComparer(&p.Reports, nil) // for the VMs of planned drains
-	return others.newClusterFor(ctx, p.problems).Place(needs, p.examples)
+	return others.newClusterFor(ctx, p.problems).AsExpected().Place(needs, p.examples)
 }
 
 // Place says where new VMs should start, and lets the hosts hold their slots if that is asked for:
@@ -153,7 +153,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 			return nil, err
 		}
 	} else {
-		like, examples, ok := s.surveyor.NewCluster(&g).FindVM(r.Like)
+		like, examples, ok := s.surveyor.NewCluster(&g).AsExpected().FindVM(r.Like)
 		if !ok {
 			return nil, fmt.Errorf("VM %q: %w among the running VMs%s%s",
 				r.Like, api.ErrNotFound, DescribeUnreachable(g.Unreachable), names.Suggest(r.Like, p.listVMNames()))

@@ -24,7 +24,7 @@ func (f *forecast) findMargin(hasFailover bool) *api.GrowthMargin {
 	f.has, f.needs = f.Cluster.SumCapacity()
 	f.needs.CPU = max(leastCores, f.needs.CPU)
 	f.overloaded = f.Cluster.CountOverloaded()
-	f.usualCores = trend.FindRecentLevel(f.History.Cores, week)
+	f.usualCores = trend.FindRecentLevel(f.listDaysUntilJudgedWeek(), week)
 	if !hasFailover {
 		return &api.GrowthMargin{}
 	}
@@ -39,6 +39,15 @@ func (f *forecast) findMargin(hasFailover bool) *api.GrowthMargin {
 	}
 	margin.MemoryMiB = margin.Memory * mib
 	return margin
+}
+
+// listDaysUntilJudgedWeek leaves out the CPU demand of the weeks after the one that the packing has.
+func (f *forecast) listDaysUntilJudgedWeek() []float64 {
+	days := f.History.Cores
+	if later := week * f.Expected.UsualWeek; f.Expected.IsQuiet() && later < len(days) {
+		return days[:len(days)-later]
+	}
+	return days
 }
 
 // findLargestShare returns the growth that the cluster takes, of at most free. Only a date needs more than api.AmpleMargin.

@@ -277,5 +277,6 @@ func joinNotes(notes ...string) string {
 }
 
 func newWindow(w packing.Window) api.DrainWindow {
-	return api.DrainWindow{From: w.From.UTC(), ContentionCS: float64(w.Contention), PeakShare: w.PeakShare, Resource: api.Resource(w.Resource)}
+	return api.DrainWindow{From: w.From.UTC(), ContentionCS: float64(w.Contention), PeakShare: w.PeakShare, Resource: api.Resource(w.Resource),
+		Older: w.Older}
 }

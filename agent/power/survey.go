@@ -28,5 +28,5 @@ func (s *Service) surveyCluster(ctx context.Context, asSleepingHost bool) (clust
 			source = s.opts.Drainer.NewSource(state.Drain{ForSleep: true})
 		}
 	}
-	return clusterSurvey{Reports: reports, Cluster: s.opts.Surveyor.NewComparer(&reports, source).NewCluster(ctx)}, nil
+	return clusterSurvey{Reports: reports, Cluster: s.opts.Surveyor.NewComparer(&reports, source).NewCluster(ctx).AsExpected()}, nil
 }

@@ -29,7 +29,8 @@ type History struct {
 	// PlatformDays is how many of the first days Extend has added.
 	PlatformDays int
 	// sum has all that is known of each hour, so it is too low while a host has a gap.
-	sum Series
+	sum    Series
+	hasGap []bool
 	// knownHours counts the hours with any VMs. lastMiB was allocated in the last one without a gap.
 	knownHours int
 	lastMiB    float64
@@ -79,6 +80,7 @@ func sumTracks(tracks []track, first, end Hour) History {
 			out.addImports(t, start, hasGap)
 		}
 	}
+	out.hasGap = hasGap
 	for i, mib := range out.sum.Allocated {
 		if mib > 0 {
 			out.knownHours++

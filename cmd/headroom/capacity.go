@@ -219,6 +219,8 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, withoutGuests []api.Full
 	}
 	if verbose && c.Runway != nil {
 		writeSection(w, "Runway", c.Runway.ExplainBasis())
+		writeSection(w, "Records", c.ExplainRecords())
+		writeTables(w, display.TabulateRecord(c.PastWeeks))
 	}
 }
 

@@ -47,6 +47,11 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 	for _, sentence := range c.applyOverrides(*p).Explain() {
 		cli.WriteRow(w, sentence)
 	}
+	if c.verbose {
+		for _, sentence := range p.ExplainRecords() {
+			cli.WriteRow(w, sentence)
+		}
+	}
 	if lines := describeOtherGuests(p.Others); len(lines) > 0 {
 		cli.WriteRow(w, "A drain does not move these guests:")
 		writeNotes(w, lines)

@@ -27,6 +27,7 @@ type Cluster struct {
 	haNodes     map[string]planner.HostID // of all that have answered, by their names in HA
 	space       SpaceLookup
 	basis       memoryBasis
+	expected    longterm.Expected // of the hosts that it was made with
 	// hasUnneededMemory is false if all guests need their full size.
 	hasUnneededMemory bool
 	changes           int // counts the scenarios that were applied, so that what each adds has its own IDs
@@ -42,6 +43,7 @@ func NewCluster(reports []*HostReport, coreSpeed float64, p planner.Policy, now 
 	slices.SortFunc(hosts, compareNames)
 	c := &Cluster{policy: p, now: now, speed: coreSpeed, payback: averagePayback(reports), haNodes: indexHANodes(reports)}
 	c.setHosts(hosts)
+	c.expected = c.expectCPU()
 	return c
 }
 
@@ -112,6 +114,7 @@ type host struct {
 	residents []*planner.Need      // its VMs, its slots, and the VMs that it expects
 	added     []*planner.Need      // those of residents that the question has put there
 	ruled     []*planner.Need      // those of residents that have rules about other VMs
+	older     *longterm.OlderWeeks // nil unless a drain or a placement has put VMs there
 	weights   risk.Reweighing      // for the times of its reservations
 }
 
@@ -250,7 +253,10 @@ type option struct {
 	lacksCPUs   bool
 	breaksRule  bool // which a forced drain suspends
 	losesBackup bool
-	drawback    string // see packing.findDrawback
+	// older is with the VMs, and so is isOverloaded, which says that the last week does not fit.
+	older        longterm.OlderPeaks
+	isOverloaded bool
+	drawback     string // see packing.findDrawback
 }
 
 // addCosts returns what it costs to put VMs of some demand on a host, by the terms of the planner that do not
@@ -289,5 +295,20 @@ func compareOptions(a, b option) int {
 		compareTrueFirst(a.Absence == nil, b.Absence == nil),
 		compareTrueFirst(b.lacksCPUs, a.lacksCPUs),
 		compareTrueFirst(a.drawback == "", b.drawback == ""),
+		cmp.Compare(a.countOlderExcesses(), b.countOlderExcesses()),
 		cmp.Compare(a.cost, b.cost), cmp.Compare(b.memory.Unallocated, a.memory.Unallocated))
+}
+
+// countOlderExcesses is highest for a host that is overloaded in the last week already.
+func (o *option) countOlderExcesses() int {
+	if o.older.High > 0 && o.isOverloaded {
+		return longterm.MostExcesses
+	}
+	return o.older.CountExcesses()
+}
+
+// compareByLastWeek is compareOptions without the older weeks.
+func compareByLastWeek(a, b option) int {
+	a.older, b.older = longterm.OlderPeaks{}, longterm.OlderPeaks{}
+	return compareOptions(a, b)
 }

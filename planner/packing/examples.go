@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"headroom/internal/names"
 	"headroom/internal/units"
 	"headroom/planner"
 	"headroom/planner/risk"
+	"headroom/predict/longterm"
 )
 
 const (
@@ -31,6 +33,7 @@ func (e Examples) IsEmpty() bool { return len(e.vms) == 0 }
 
 type example struct {
 	demand      risk.Demand
+	older       *longterm.Load
 	vcpus, days int
 	order       uint64 // as good as random, and the same each time
 }
@@ -89,7 +92,8 @@ func (p *trafficPeaks) areSlight(b *risk.Bound) bool {
 }
 
 func (h *host) newExample(vm *VM) example {
-	return example{demand: h.demandOf(vm.Need.Profile), vcpus: vm.Need.VCPUs, days: vm.Days, order: hashID(vm.Need.VM) * 0x9e3779b97f4a7c15}
+	return example{demand: h.demandOf(vm.Need.Profile), older: vm.Need.OlderLoad.Scale(h.scale),
+		vcpus: vm.Need.VCPUs, days: vm.Days, order: hashID(vm.Need.VM) * 0x9e3779b97f4a7c15}
 }
 
 // FindVM returns a VM by its name or ID, with itself as the only example. Its host must have told
@@ -135,6 +139,15 @@ func (e Examples) expectDemands(vcpus float64) []*risk.Demand {
 		return found
 	}
 	return []*risk.Demand{{units.CPU: constantSeries(vcpus)}}
+}
+
+// expectOlderWeeks returns those of the only example. Else a new VM repeats its expected week.
+func (e Examples) expectOlderWeeks(vcpus float64, expected *risk.Demand, now time.Time) *longterm.OlderWeeks {
+	var load *longterm.Load
+	if len(e.vms) == 1 {
+		load = e.vms[0].older.Scale(vcpus / float64(max(1, e.vms[0].vcpus)))
+	}
+	return load.CutOlderWeeks(now, expected[units.CPU].History)
 }
 
 // addNth adds the n-th of a row of new VMs to a sum that has whole weeks. When all demands are used

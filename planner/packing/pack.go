@@ -48,6 +48,11 @@ func (p *packing) cloneEmpty() *packing {
 func (p *packing) packUnits(units []*unit) *packing {
 	units = p.sortUnits(units)
 	best := p.packInOrder(units, compareOptions)
+	if best.countLeftOut() > 0 && slices.ContainsFunc(units, p.weighsOlderWeeks) { // they only rank, and refuse nothing
+		if plain := p.packInOrder(units, compareByLastWeek); plain.countLeftOut() < best.countLeftOut() {
+			best = plain
+		}
+	}
 	if !slices.ContainsFunc(units, func(u *unit) bool { return best.to[u] == nil && len(p.listTakers(u, 1)) > 0 }) {
 		return best
 	}
@@ -169,6 +174,7 @@ func (p *packing) newOption(u *unit, h *host, added float64) option {
 	o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findAntiAffineVM(n, u.from, h) != "" })
 	o.losesBackup = u.describeBackupLoss(h) != ""
 	o.drawback = p.findDrawback(u, h)
+	p.addOlderPeaks(&o, u)
 	return o
 }
 
@@ -198,6 +204,7 @@ func (p *packing) placeUnit(u *unit, h *host) {
 
 // replaceHost is placeUnit with the host as it is afterwards.
 func (p *packing) replaceHost(u *unit, h, after *host) {
+	after.older = cmp.Or(p.sumOlderWeeks(u, h), h.older)
 	i := slices.Index(p.hosts, h)
 	for ; i+1 < len(p.hosts) && compareHosts(p.hosts[i+1], after) < 0; i++ {
 		p.hosts[i] = p.hosts[i+1]

@@ -195,7 +195,7 @@ func withoutNetwork(p *planner.Profile) *planner.Profile {
 func (s *HostReport) trimVM(vm VM, q Query) VM {
 	concernsDrains := s.Absence != nil || len(vm.Need.Placement.CPUs) > 0
 	if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && concernsDrains) {
-		vm.Need.Profile, vm.Need.Uncounted = nil, nil
+		vm.Need.Profile, vm.Need.Uncounted, vm.Need.OlderLoad = nil, nil, nil
 	}
 	if !q.Devices || vm.Need.Profile == nil {
 		vm.Devices = nil
@@ -278,25 +278,8 @@ func (s *HostReport) checkAndTrim(hasProfiles bool) error {
 		}
 	}
 	for i := range s.VMs {
-		vm := &s.VMs[i]
-		profile, uncounted := vm.Need.Profile, vm.Need.Uncounted
-		vm.Resident = max(0, min(vm.Resident, vm.Need.Memory))
-		vm.Need, vm.Stays = WithoutForecasts(&vm.Need), CutText(vm.Stays, maxText)
-		vm.DrainStays, vm.DrainWaits = CutText(vm.DrainStays, maxText), CutText(vm.DrainWaits, maxText)
-		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
-		vm.Need.Uncounted = uncounted
-		vm.Reference, vm.Replicas = CutText(vm.Reference, maxText), names.First(vm.Replicas, maxRules)
-		if vm.Backup != nil {
-			vm.Backup.Hosts = names.First(vm.Backup.Hosts, maxRules)
-			vm.Backup.SkippingHosts = names.First(vm.Backup.SkippingHosts, maxRules)
-		}
-		if vm.HA != nil {
-			for node, why := range vm.HA.Lacks {
-				vm.HA.Lacks[node] = CutText(why, maxText)
-			}
-		}
-		ok = ok && vm.HA.IsValid() && vm.Configured.IsValid()
-		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
+		isValid := s.VMs[i].checkAndTrim(hasProfiles)
+		ok = ok && isValid
 	}
 	s.StaysOn, s.Node = CutText(s.StaysOn, maxText), CutText(s.Node, maxText)
 	if s.Power != nil {
@@ -310,6 +293,27 @@ func (s *HostReport) checkAndTrim(hasProfiles bool) error {
 		return errInvalidValues
 	}
 	return nil
+}
+
+func (vm *VM) checkAndTrim(hasProfile bool) (isValid bool) {
+	profile, uncounted, older := vm.Need.Profile, vm.Need.Uncounted, vm.Need.OlderLoad
+	vm.Resident = max(0, min(vm.Resident, vm.Need.Memory))
+	vm.Need, vm.Stays = WithoutForecasts(&vm.Need), CutText(vm.Stays, maxText)
+	vm.DrainStays, vm.DrainWaits = CutText(vm.DrainStays, maxText), CutText(vm.DrainWaits, maxText)
+	vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
+	vm.Need.Uncounted, vm.Need.OlderLoad = uncounted, older
+	vm.Reference, vm.Replicas = CutText(vm.Reference, maxText), names.First(vm.Replicas, maxRules)
+	if vm.Backup != nil {
+		vm.Backup.Hosts = names.First(vm.Backup.Hosts, maxRules)
+		vm.Backup.SkippingHosts = names.First(vm.Backup.SkippingHosts, maxRules)
+	}
+	if vm.HA != nil {
+		for node, why := range vm.HA.Lacks {
+			vm.HA.Lacks[node] = CutText(why, maxText)
+		}
+	}
+	hasDemand := profile != nil || !hasProfile || vm.Arrives
+	return vm.HA.IsValid() && vm.Configured.IsValid() && isAmount(vm.Need.Memory) && hasDemand
 }
 
 // CutText returns at most so many bytes of a text that another host has sent, without a broken character.

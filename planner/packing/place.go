@@ -103,6 +103,7 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 			continue
 		}
 		u := p.newUnitToStart(n, mean)
+		u.older = examples.expectOlderWeeks(float64(n.VCPUs), &mean, p.now)
 		options, refused := p.weighHosts(u, demands)
 		out[i] = Placement{Refused: refused, Examples: min(len(demands), len(examples.vms))}
 		for k := range names.First(options, maxChoices) {
@@ -146,6 +147,7 @@ func (p *packing) weighHosts(u *unit, demands []*risk.Demand) (options []option,
 		default:
 			o := p.addCosts(h, u.needs, 0, &risk.Demand{})
 			o.drawback = p.findDrawback(u, h)
+			p.addOlderPeaks(&o, u)
 			options = append(options, o)
 		}
 	}
@@ -160,6 +162,7 @@ func (p *packing) weighHosts(u *unit, demands []*risk.Demand) (options []option,
 		}
 		options[i] = p.addCosts(o.host, u.needs, added, &u.demand)
 		options[i].drawback = o.drawback
+		options[i].older, options[i].isOverloaded = o.older, o.isOverloaded
 	}
 	slices.SortFunc(options, compare)
 	return options, refused
@@ -179,6 +182,9 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 		out.Reason += "; it will be short of " + out.Lacks
 	} else if after.peak > 1 {
 		out.Reason += fmt.Sprintf("; it will be overloaded at that peak, for less than %s of the time", units.FormatPercent(shortShare))
+	}
+	if older := o.older.DescribeAbove(after.peak); older != "" {
+		out.Reason += "; with the VM, its " + older
 	}
 	if why := o.whyNoCoresForSlot(out.Cores); why != "" {
 		out.Reason += "; it would hold no slot for the VM, which " + why

@@ -65,6 +65,8 @@ type HostReport struct {
 	Demand  *planner.Profile `json:"demand,omitempty"`
 	Holds   []Reservation    `json:"holds,omitempty"`
 	Sharing CPUSharing       `json:"sharing,omitzero"`
+	// OlderLoad has the four weeks of CPU demand before those of Demand; nil: they count as the same.
+	OlderLoad *longterm.Load `json:"older_load,omitempty"`
 	// Expected are its holds for the drains of other hosts.
 	Expected []Reservation `json:"expected,omitempty"`
 	VMs      []VM          `json:"vms"` // sorted by ID
@@ -99,7 +101,7 @@ type Revision uint64
 
 // VM is a VM in a Sheet.
 type VM struct {
-	// Need has no forecasts, and a Profile only if that was asked for.
+	// Need has no forecasts, and a Profile and an OlderLoad only if the profile was asked for.
 	Need planner.Need `json:"need"`
 	// Resident and HasAutoBalloon are as in planner.VM.
 	Resident       planner.MiB `json:"resident_mib,omitempty"`
@@ -198,6 +200,7 @@ func NewHostReport(h planner.Host, holds []Reservation, p planner.Policy, now ti
 	s.VMs = slices.CompactFunc(s.VMs, func(a, b VM) bool { return a.Need.VM == b.Need.VM })
 	s.Sharing.ExtraLoss = pending.ExtraLoss
 	s.addSharing(&whole, now)
+	s.addOlderLoads(&h, now)
 	return s
 }
 

@@ -10,6 +10,7 @@ import (
 	"headroom/internal/units"
 	"headroom/planner"
 	"headroom/planner/risk"
+	"headroom/predict/longterm"
 )
 
 // Power is what a host tells about its own sleep.
@@ -172,6 +173,9 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 			plan.Why = "its capacity would lower the risk of " + r.source.Name
 		}
 	}
+	if plan.Why == "" && s.mustPay {
+		plan.Why = s.whyUsuallyNeeded(h)
+	}
 	if plan.Why == "" {
 		plan.Drain = d.finishPlan()
 	}
@@ -193,6 +197,20 @@ func (s *sleepCheck) whyNeeded(h *host) string {
 		return "all other awake hosts are in one zone, after whose failure none could wake it"
 	}
 	return ""
+}
+
+// whyUsuallyNeeded says why the others could not do without a host in the usual week; empty: they could.
+func (s *sleepCheck) whyUsuallyNeeded(h *host) string {
+	c := s.cluster
+	if c.expected.UsualWeek == 0 {
+		return ""
+	}
+
+	why := c.InWeek(c.expected.UsualWeek).CheckSleep(h.ID, s.keepsFailover).Why
+	if why == "" {
+		return ""
+	}
+	return "at the usual peak, as in " + longterm.NameWeek(longterm.FindWeekStart(c.now, c.expected.UsualWeek)) + ": " + why
 }
 
 // countZones counts the zones of the hosts, leaving out one host, which may be nil. Those without a zone count as one.

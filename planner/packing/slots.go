@@ -24,7 +24,7 @@ const (
 // forecasts, and in so many days of the week as the policy's probability says. It returns nil if
 // too few examples are known for a day.
 func CountSlots(s *HostReport, examples Examples, p planner.Policy, now time.Time) []planner.Slot {
-	h := newHost(s, s.CoreSpeed, now)
+	h := NewCluster([]*HostReport{s}, s.CoreSpeed, p, now).AsExpected().hosts[0]
 	var out []planner.Slot
 	for _, class := range p.SlotClasses {
 		demands := examples.demandsOfSize(float64(class.VCPU), 1)

@@ -8,6 +8,7 @@ import (
 	"headroom/internal/units"
 	"headroom/planner"
 	"headroom/planner/risk"
+	"headroom/predict/longterm"
 )
 
 // unit is VMs that need another host, and go there together.
@@ -16,9 +17,10 @@ type unit struct {
 	needs  []*planner.Need // those of vms
 	from   *host           // nil: it is a new VM
 	demand risk.Demand
-	peaks  risk.Limits // of demand
-	size   float64     // the larger of its shares of its host's memory and cores
-	stays  string      // why it cannot leave; empty: it can
+	peaks  risk.Limits          // of demand
+	older  *longterm.OlderWeeks // nil until it is needed
+	size   float64              // the larger of its shares of its host's memory and cores
+	stays  string               // why it cannot leave; empty: it can
 
 	// fill is the share of a limit up to which it may fill a host now, as in a drain. With 0 the host must
 	// have room for it during the whole week, as after a loss.
@@ -109,7 +111,7 @@ func joinByAffinity(units []*unit) (out []*unit) {
 func (u *unit) joinWith(other *unit) *unit {
 	both := *u
 	both.vms, both.needs = slices.Concat(u.vms, other.vms), slices.Concat(u.needs, other.needs)
-	both.demand = sumDemands(&u.demand, &other.demand)
+	both.demand, both.older = sumDemands(&u.demand, &other.demand), nil
 	both.stays, both.companion = cmp.Or(u.stays, other.stays), cmp.Or(u.companion, other.companion)
 	both.fill = max(u.fill, other.fill)
 	if u.planned != other.planned { // the earlier plan has separated them

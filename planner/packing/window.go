@@ -9,6 +9,7 @@ import (
 	"headroom/planner"
 	"headroom/planner/risk"
 	"headroom/predict"
+	"headroom/predict/longterm"
 )
 
 // Window is what to expect on the hosts that get VMs, while the drained one is away.
@@ -18,6 +19,8 @@ type Window struct {
 	Contention planner.CoreSeconds
 	PeakShare  float64 // of the fullest host
 	Resource   string  // of PeakShare; empty if that is 0
+	// Older has the CPU peaks of earlier weeks at that time. The other figures allow for the usual demand of each hour.
+	Older longterm.OlderPeaks
 }
 
 // Destination is the ordinary memory of a host after it has got VMs.
@@ -76,8 +79,9 @@ func (p *packing) findBalloonLoss(h *host) float64 {
 func (p *packing) findBusiest(first, steps int) (resource string) {
 	var shares risk.Limits
 	for _, h := range p.changed {
-		for b := range h.load.Bounds() {
-			load := b.LoadOf(&h.load.Demand)
+		expected := p.expectLoad(h)
+		for b := range expected.Bounds() {
+			load := b.LoadOf(&expected.Demand)
 			for step := first; step < first+steps; step++ {
 				shares[b.Resource] = max(shares[b.Resource], comingDemand(&load, step)/b.Limit)
 			}
@@ -131,8 +135,8 @@ func (p *packing) findWindows(delay, lasts time.Duration) (asked, best Window) {
 		if after == nil {
 			continue
 		}
-		lacksBefore, _ := comingLoad(&before.load)
-		lacksAfter, sharesAfter := comingLoad(&after.load)
+		lacksBefore, _ := comingLoad(p.expectLoad(before))
+		lacksAfter, sharesAfter := comingLoad(p.expectLoad(after))
 		balloonLoss := p.findBalloonLoss(after)
 		for step := range risk.HistorySteps {
 			lacks[step] += lacksAfter[step] - lacksBefore[step] + balloonLoss
@@ -157,6 +161,7 @@ func (p *packing) findWindows(delay, lasts time.Duration) (asked, best Window) {
 	}
 	for _, w := range []*Window{&asked, &best} {
 		w.Resource = p.findBusiest(max(0, int(w.From.Sub(p.now)/risk.HistoryStep)), steps)
+		w.Older = p.expectDuring(w.From, max(lasts, risk.HistoryStep))
 	}
 	asked.From = p.now.Add(delay)
 	return asked, best

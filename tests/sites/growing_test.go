@@ -184,7 +184,7 @@ func TestGivingUpCapacityRespectsAnImportedMonthEnd(t *testing.T) {
 			s.T.Errorf("%v %v", c.ExplainSurplus(0), c.Runway.Explain())
 		}
 		without := hv1.askWhatIf(api.Scenario{Without: []string{"hv3", "hv4"}})
-		for _, sentences := range [][]string{c.ExplainPeaks(), c.ExplainSurplus(0), without.ExplainPeaks(), hv1.AskDryRun("for_s=86400").Explain()} {
+		for _, sentences := range [][]string{c.ExplainRecords(), c.ExplainSurplus(0), without.ExplainRecords(), hv1.AskDryRun("for_s=86400").ExplainRecords()} {
 			if text := strings.Join(sentences, " "); !strings.Contains(text, peak) {
 				s.T.Errorf("got %q, want %q", text, peak)
 			}

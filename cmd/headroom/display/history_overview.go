@@ -101,7 +101,7 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 		return o
 	}
 
-	o.State = append([]string{c.Summary()}, doubts...)
+	o.State = slices.Concat([]string{c.Summary()}, c.ExplainExpected(), doubts)
 	o.Failover = cmp.Or(c.Verdict.State, c.JudgeFailover().State)
 	if len(doubts) > 0 {
 		o.addStep(urgentFailover, "Clear up what is uncertain before you rely on this verdict.")
@@ -110,8 +110,8 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 	o.addFailoverStep(c)
 	if c.Runway != nil && len(c.Unplaced) == 0 {
 		o.addRunway(c)
-		if !verdict.HasExcessPeak(c) {
-			o.State = append(o.State, c.ExplainPeaks()...)
+		if !c.Comeback.IsShort() {
+			o.State = append(o.State, c.ExplainComeback()...)
 		}
 	}
 	if len(doubts)+len(c.Verdict.ListUnknowns()) == 0 {
@@ -192,6 +192,10 @@ func (o *Overview) addRunway(c *api.Capacity) {
 		if t.State == api.RunwayEnds && t.Resource == api.ResourceStorage && t.Limit-t.Level > lowStorageDays*t.PerDay {
 			o.addStep(urgentGrowth, "Find out what grows in "+t.Name()+".")
 		}
+	}
+
+	if slices.ContainsFunc(r.Trends, r.IsTight) {
+		o.addStep(urgentGrowth, "Find out which guests are planned, and see what they need with `headroom capacity --growth 20`.")
 	}
 
 	switch {

@@ -75,6 +75,7 @@ func NewReport(r *api.ClusterReport, capacity *api.Capacity, rows int) Report {
 	out.addLimit("Unless the platform counts it as used, a suggested memory size leaves no extra space for the guest's page cache.")
 
 	out.addRecoveryTables(capacity, rows)
+	out.addTables(rows, TabulateRecord(capacity.PastWeeks))
 	out.addTables(rows, TabulateFailureIncidents(a.Failures), tabulateReportedIncidents(a.Incidents, true))
 	out.addTables(rows, tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited))
 	out.addTables(rows, tabulateSizes(a, "90 days")...)

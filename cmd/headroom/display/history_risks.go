@@ -141,12 +141,15 @@ func (o *Overview) addRiskSteps(faults []api.VerdictCause, w riskWriter) {
 	addStep(api.CauseGuestMemoryGrows, urgentContention, "Look for a memory leak in %s, or give it more memory.")
 }
 
-// addPeakSteps takes the subjects of earlier peaks: a guest that is off, or none for a peak of the stored history.
+// addPeakSteps takes the subjects of earlier peaks: the usual one, a guest that is off, or none for imported history.
 func (o *Overview) addPeakSteps(subjects []string) {
 	for _, guest := range slices.Compact(subjects) {
-		if guest == "" {
+		switch guest {
+		case verdict.UsualPeak:
+			o.addStep(urgentFailover, "Add capacity or shrink guests, unless that load has ended for good. Try it with `headroom capacity --add-hosts 1`.")
+		case "":
 			o.addStep(urgentGrowth, "Check whether that peak can return.")
-		} else {
+		default:
 			o.addStep(urgentGrowth, "Check whether the guests that are off, such as "+guest+", must be able to start after a host failure.")
 		}
 	}

@@ -45,6 +45,7 @@ type capacityBody struct {
 	Runway   runwayView
 	Failures []failureLine
 	Storage  []verdict.PoolRow
+	Record   display.Table
 	// Command prints the same what-if.
 	Command string
 
@@ -147,6 +148,7 @@ func (s *Server) newCapacityBody(snapshot capacitySnapshot, c *api.Cluster, form
 		Runway:           newRunwayView(capacity),
 		Failures:         listFailureLines(capacity),
 		Storage:          verdict.ListPoolRows(capacity.Storage),
+		Record:           display.TabulateRecord(capacity.PastWeeks),
 		Command:          formatWhatIf(form, s.opts.SourceFlags),
 		Host:             c.AskedBy,
 		Members:          c.Hosts,

@@ -17,15 +17,15 @@ import (
 
 var columns = []string{"USAGE_HOUR", "REGION_NUM", "INSTANCE_TYPE", "NORM_USAGE"}
 
-// readRegions returns the names and the daily levels of all regions in a file.
-func readRegions(ctx context.Context, path string) (names []string, regions [][]float64, _ error) {
+// readRegions returns the names, the daily levels and the hours of all regions in a file.
+func readRegions(ctx context.Context, path string) (names []string, regions [][]float64, hourly []hourlyDemand, _ error) {
 	text, err := readData(ctx, path)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w; set GROWTH to the hourly CSV file of github.com/Snowflake-Labs/shavedice-dataset", err)
+		return nil, nil, nil, fmt.Errorf("%w; set GROWTH to the hourly CSV file of github.com/Snowflake-Labs/shavedice-dataset", err)
 	}
 	rows, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff")))).ReadAll()
 	if err != nil || len(rows) < 2 || !slices.Equal(rows[0], columns) {
-		return nil, nil, errors.Join(fmt.Errorf("%s must have rows with the columns %v", path, columns), err)
+		return nil, nil, nil, errors.Join(fmt.Errorf("%s must have rows with the columns %v", path, columns), err)
 	}
 
 	hours := map[string]map[time.Time]float64{}
@@ -33,7 +33,7 @@ func readRegions(ctx context.Context, path string) (names []string, regions [][]
 		at, errTime := time.Parse(time.DateTime, row[0])
 		demand, errDemand := strconv.ParseFloat(row[3], 64)
 		if err := errors.Join(errTime, errDemand); err != nil {
-			return nil, nil, fmt.Errorf("%s, line %d: %w", path, i+2, err)
+			return nil, nil, nil, fmt.Errorf("%s, line %d: %w", path, i+2, err)
 		}
 		if hours[row[1]] == nil {
 			hours[row[1]] = map[time.Time]float64{}
@@ -45,11 +45,12 @@ func readRegions(ctx context.Context, path string) (names []string, regions [][]
 	for _, name := range names {
 		daily := listDailyLevels(hours[name])
 		if len(daily) < firstDay+soonDays || findWeekLevel(daily, week) <= 0 {
-			return nil, nil, fmt.Errorf("region %s needs %d days, and demand in the first week", name, firstDay+soonDays)
+			return nil, nil, nil, fmt.Errorf("region %s needs %d days, and demand in the first week", name, firstDay+soonDays)
 		}
 		regions = append(regions, daily)
+		hourly = append(hourly, newHourlyDemand(hours[name]))
 	}
-	return names, regions, nil
+	return names, regions, hourly, nil
 }
 
 func readData(ctx context.Context, path string) ([]byte, error) {

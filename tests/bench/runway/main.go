@@ -25,12 +25,16 @@ const (
 type figures struct {
 	scores
 	StraightLine scores `json:"straight_line"`
+	peakScores
+	DatedRecentGrowth float64 `json:"dated_recent_growth_percent"`
+	DatedRecentCPU    float64 `json:"dated_recent_cpu_growth_percent"`
 }
 
 func main() {
 	data := flag.String("data", "", "the `file` with the hourly demand, as .csv or .csv.xz, or its directory")
+	seed := flag.Uint64("seed", 1, "the `seed` of the sites with recent growth")
 	measure := func(ctx context.Context, r *runner.Run) (figures, error) {
-		names, regions, err := readRegions(ctx, *data)
+		names, regions, hourly, err := readRegions(ctx, *data)
 		if err != nil {
 			return figures{}, err
 		}
@@ -52,7 +56,37 @@ func main() {
 
 		r.Page.ShowSection("Dates", fmt.Sprintf(datesMethod, names), dates)
 		r.Page.ShowSection("False dates", falseMethod, falseDates)
-		return figures{all[0], all[1]}, nil
+
+		f := figures{scores: all[0], StraightLine: all[1], peakScores: scorePeaks(hourly)}
+		f.DatedRecentGrowth, f.DatedRecentCPU = scoreRecentGrowth(*seed)
+		showExpectations(r, f, *seed)
+
+		return f, nil
 	}
 	runner.Main(runner.Benchmark[figures]{Name: "runway", Title: "Runway on recorded growth", Summary: summary, Measure: measure})
+}
+
+const (
+	peaksMethod = "Each midnight, the rule for expected peaks estimates the coming week. A peak is exceeded for 1 % of the time. " +
+		"The limit is a quarter above the median peak of the 13 surrounding weeks. A warning is needless if the week then fits."
+	recentMethod = "%d simulated sites of 20 to 100 unequal guests are flat for a year, and gain a quarter in 30 days. Seed %d."
+)
+
+func showExpectations(r *runner.Run, f figures, seed uint64) {
+	table := "| share of the answers | % |\n| --- | --: |\n"
+	addRow := func(name string, percent float64) { table += fmt.Sprintf("| %s | %g |\n", name, percent) }
+
+	addRow("in the first week of January, the peak exceeds the usual one by a tenth", f.HolidayUnderestimates)
+	addRow("the same for last week's peak", f.HolidayUnderestimatesLastWeek)
+	addRow("the usual peak is a needless risk", f.NeedlessRisks)
+	addRow("the high week is named needlessly", f.NeedlessHighWeeks)
+	addRow("a quiet week makes the verdict fail needlessly", f.AddedNeedlessVerdicts)
+	addRow("the peak stays within the high one", f.WithinHigh)
+	r.Page.ShowSection("Expected peaks", peaksMethod, table)
+
+	table = "| share of the sites | % |\n| --- | --: |\n"
+
+	addRow("the growth of memory is found", f.DatedRecentGrowth)
+	addRow("the growth of CPU demand is found", f.DatedRecentCPU)
+	r.Page.ShowSection("Recent growth", fmt.Sprintf(recentMethod, recentCases, seed), table)
 }

@@ -34,7 +34,7 @@ var rules = []rule{
 }
 
 func fitProduct(daily []float64) forecast {
-	fitted := trend.FitTrend(daily)
+	_, fitted := trend.History{Cores: daily, AllocatedMiB: daily}.FitTrends() // the recording has allocations
 	return forecast{func(limit float64) trend.Span { return fitted.FindLimit(fitted.Level, limit) }, float64(fitted.HorizonDays())}
 }
 

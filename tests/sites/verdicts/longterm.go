@@ -121,9 +121,9 @@ func (j *Judge) checkGivingUp(hosts []*sites.Host, c *api.Capacity, stored store
 	spare := len(c.Surplus.Always)
 	check(c.ExplainSurplus(0), len(hosts)-spare-1, spare > 0)
 	without := sites.Ask[api.Capacity](hosts[0], "GET /capacity/what-if?without="+hosts[1].Name, nil)
-	check(without.ExplainPeaks(), len(hosts)-2, without.Fits)
+	check(without.ExplainRecords(), len(hosts)-2, without.Fits)
 	drain := hosts[0].AskDryRun("for_s=86400")
-	check(drain.Explain(), len(hosts)-1, drain.Fits)
+	check(drain.ExplainRecords(), len(hosts)-1, drain.Fits)
 }
 
 // CompareRecords judges whether a site has the trends that it would have if its present hosts had measured all of its
