@@ -57,12 +57,18 @@ func (c Capacity) ExplainExpected() (sentences []string) {
 	}
 
 	if e.IsQuiet {
-		sentences = append(sentences, fmt.Sprintf("Last week was far quieter than usual (%.1f cores), so this check goes by %s.",
-			e.LastCores, e.Usual.describe()))
+		sentences = append(
+			sentences,
+			fmt.Sprintf("Last week was far quieter than usual (%.1f cores), so this check goes by %s.",
+				e.LastCores, e.Usual.describe()),
+		)
 	}
 
 	if e.High.BreaksFailover && !e.Usual.BreaksFailover {
-		sentences = append(sentences, "N+1 would not hold at the highest of the last five weeks: "+e.High.describe()+".")
+		sentences = append(
+			sentences,
+			"N+1 would not hold at the highest of the last five weeks: "+e.High.describe()+".",
+		)
 	}
 
 	return sentences
@@ -84,7 +90,11 @@ func SummarizeRecord(weeks []PastWeek) string {
 		}
 	}
 
-	text := fmt.Sprintf("%d of the last %s stayed within the expected high peak", within, units.Count(len(weeks), "week"))
+	text := fmt.Sprintf(
+		"%d of the last %s stayed within the expected high peak",
+		within,
+		units.Count(len(weeks), "week"),
+	)
 	if within == len(weeks) {
 		return text + "."
 	}

@@ -43,7 +43,8 @@ type GuestFate struct {
 	// Host is where it would start, or where a recovered guest runs. If it is absent, Reason says why.
 	Host   string `json:"host,omitempty"`
 	Reason string `json:"reason,omitempty"`
-	// DataLossS is at most how much of its latest data a start from a replica loses.
+	// DataLossS is at most how much of its latest data a start from a replica loses. Before a failure, it is the
+	// time from the last replication to the next.
 	DataLossS *float64 `json:"data_loss_s,omitempty"`
 	// IsHeldForTerraform is true if Terraform may recreate the guest on finding it on another host.
 	IsHeldForTerraform bool `json:"held_for_terraform,omitempty"`

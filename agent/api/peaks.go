@@ -13,8 +13,10 @@ import (
 type StoredPeak struct {
 	Resource Resource  `json:"resource"` // cpu or memory
 	At       time.Time `json:"at"`
-	Level    float64   `json:"level"`
-	// Capacity is what the hosts in question have together, less the load that a scenario adds.
+	// Level includes Added, which is the CPU demand that a scenario adds.
+	Level float64 `json:"level"`
+	Added float64 `json:"added,omitempty"`
+	// Capacity is what the hosts in question have together. For memory, it is less what a scenario adds.
 	Capacity    float64 `json:"capacity"`
 	HistoryDays int     `json:"history_days"`
 }
@@ -32,7 +34,11 @@ func (p StoredPeak) describe() string {
 	if p.Resource == ResourceMemory {
 		load = "memory allocation"
 	}
-	return fmt.Sprintf("highest %s in %s (%s on %s)", load, units.Count(p.HistoryDays, "day"), p.formatAmount(p.Level), p.At.Local().Format(time.DateOnly))
+	figures := p.formatAmount(p.Level-p.Added) + " on " + p.At.Local().Format(time.DateOnly)
+	if p.Added > 0 {
+		figures += ", or " + p.formatAmount(p.Level) + " with this change"
+	}
+	return fmt.Sprintf("highest %s in %s (%s)", load, units.Count(p.HistoryDays, "day"), figures)
 }
 
 // explainPeaks says whether some peaks would fit in a situation.

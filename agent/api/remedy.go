@@ -1,7 +1,6 @@
 package api
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -24,6 +23,8 @@ type FailoverRemedy struct {
 	// Releases names the reservations without which no purchase is needed. Those of a week at most justify none.
 	// Migrations follow their release.
 	Releases []string `json:"releases,omitempty"`
+	// Uncordons names the cordoned hosts with which no purchase is needed. Migrations follow the end of their cordons.
+	Uncordons []string `json:"uncordons,omitempty"`
 	// IsForRecentLoad means that only the load of the last two hours, or its forecast, needs the purchase.
 	IsForRecentLoad bool `json:"for_recent_load,omitempty"`
 }
@@ -57,6 +58,10 @@ func (c Capacity) describeWays() string {
 		ways = append(ways, "release what is reserved for "+names.ListFew(r.Releases))
 	}
 
+	if len(r.Uncordons) > 0 {
+		ways = append(ways, "uncordon "+names.ListFew(r.Uncordons))
+	}
+
 	if len(r.Migrations) > 0 {
 		return goal + ", " + strings.Join(append(ways, r.describeMigrations()), ", and ")
 	}
@@ -84,15 +89,7 @@ func (c Capacity) describeWays() string {
 }
 
 func (r *FailoverRemedy) describeMigrations() string {
-	var migrations []string
-
-	for _, m := range r.Migrations {
-		for _, vm := range m.VMs {
-			migrations = append(migrations, fmt.Sprintf("%s from %s to %s", vm.Name, m.From.Name, m.To.Name))
-		}
-	}
-
-	text := "migrate " + strings.Join(migrations, ", then ")
+	text := "migrate " + strings.Join(nameMigrations(r.Migrations), ", then ")
 	if len(r.Commands) == 0 {
 		return text + "."
 	}
@@ -125,10 +122,10 @@ func (c Capacity) LacksCapacity() bool {
 // HasFailover reports whether N+1 is known to hold for each host, apart from the guests that are tied to theirs.
 // Otherwise nothing may be said to fit with N+1.
 func (c Capacity) HasFailover() bool {
-	obstacles := len(c.Silent) + len(c.Unplaced) + len(c.NeededForQuorum)
+	obstacles := len(c.Silent) + len(c.NeededForQuorum)
 	obstacles += len(c.listShortHosts()) + len(c.listAssumedHosts())
 
-	return obstacles == 0 && !c.hasRecoveryFault()
+	return obstacles == 0 && !c.LacksPlaces() && !c.hasRecoveryFault()
 }
 
 // ListMore returns More while N+1 holds.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/internal/names"
 	"headroom/internal/units"
 )
 
@@ -59,6 +60,8 @@ type Runway struct {
 	LastsByMigrations bool `json:"lasts_by_migrations,omitempty"`
 	// MayLastByMigrations replaces it while the growth of one of the two is unclear.
 	MayLastByMigrations bool `json:"may_last_by_migrations,omitempty"`
+	// Uncordons names the cordoned hosts with which CPU and memory would last until the horizon, at least with migrations.
+	Uncordons []string `json:"uncordons,omitempty"`
 	// Trends are sorted by their dates, so the first is the limiting resource.
 	Trends []RunwayTrend `json:"trends"`
 	// Extension is what would make CPU and memory last until the horizon. It is absent if they do, or if none was found.
@@ -201,6 +204,8 @@ func (r Runway) DescribeRemedy() string {
 			"and the cluster plan lists them once it is lost.", days)
 	case r.MayLastByMigrations:
 		return fmt.Sprintf("Migrations can make up for %d days of the known growth. Watch %s: its growth is unclear, and may need a new host.", days, unclear)
+	case len(r.Uncordons) > 0:
+		return fmt.Sprintf("No new host is needed for %d days if you uncordon %s.", days, names.ListFew(r.Uncordons))
 	case r.TimedOut == RunwayPartExtension:
 		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
 	case r.Extension != nil && r.HasGrowth():

@@ -53,9 +53,13 @@ func (q *capacityQuery) breaksFailoverIn(ctx context.Context, week int) bool {
 	}
 
 	then := packing.Changed{Cluster: q.comparer.NewCluster(ctx).InWeek(week)}
+	before := then.Cluster
+
 	if q.hasScenario {
 		then = then.Apply(q.scenario)
 	}
 
-	return !then.ToleratesEachFailure() && ctx.Err() == nil
+	_, hasFailover := then.Settle(before, func() bool { return ctx.Err() != nil })
+
+	return !hasFailover && ctx.Err() == nil
 }

@@ -40,9 +40,18 @@ func (q *capacityQuery) addFates(ctx context.Context, out *api.Capacity) {
 				fate = packing.Fate{VM: fate.VM, Why: "the cluster would lose its quorum"}
 			}
 
-			out.Hosts[i].Fates = append(out.Hosts[i].Fates, NewGuestFate(fate, out.At))
+			out.Hosts[i].Fates = append(out.Hosts[i].Fates, NewGuestFate(fate, findWorstTime(fate, out.At)))
 		}
 	}
+}
+
+// findWorstTime returns when a failure would lose most of a guest's data: just before its next replication.
+func findWorstTime(fate packing.Fate, now time.Time) time.Time {
+	if fate.Replica != nil && fate.Replica.DueAt.After(now) {
+		return fate.Replica.DueAt
+	}
+
+	return now
 }
 
 var fateNames = map[packing.FateKind]api.Fate{

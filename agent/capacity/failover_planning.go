@@ -55,7 +55,13 @@ func resolveScenario(asked *api.Scenario, reports []*packing.HostReport, allocat
 	for _, report := range reports {
 		vms = append(vms, slices.DeleteFunc(slices.Clone(report.VMs), func(vm packing.VM) bool { return vm.Arrives })...)
 	}
-	model, err := findOne("running VM", "vms --all", vms, asked.VMLike, func(vm *packing.VM) (name, id string) { return vm.Need.Name, string(vm.Need.VM) })
+	nameVM := func(vm *packing.VM) (name, id string) { return vm.Need.Name, string(vm.Need.VM) }
+	hasReference := func(vm packing.VM) bool { return names.MatchesReference(vm.Reference, asked.VMLike) }
+	if i := slices.IndexFunc(vms, hasReference); i >= 0 && len(names.Find(vms, asked.VMLike, nameVM)) == 0 {
+		s.VMLike = vms[i].Need.VM
+		return s, nil
+	}
+	model, err := findOne("running VM", "vms --all", vms, asked.VMLike, nameVM)
 	s.VMLike = model.Need.VM
 	return s, err
 }
@@ -105,6 +111,7 @@ func (s *FailoverChecker) computeRunway(ctx context.Context, q *capacityQuery, c
 		Storage:    c.Storage,
 		Remedy:     c.Remedy,
 		Repair:     q.repair,
+		Cordoned:   q.cordoned,
 	}
 	if c.Scenario == nil {
 		in.SettleAdvice = func(fresh runwayAdvice) runwayAdvice { return s.settleAdvice(ctx, fresh) }

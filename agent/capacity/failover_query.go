@@ -39,6 +39,7 @@ type capacityQuery struct {
 	cluster    packing.Changed
 	addedCores planner.Cores
 	addedShare float64
+	cordoned   cordonedHosts
 	// repair has the migrations of the remedy.
 	repair         []packing.Relocation
 	history        trend.History
@@ -64,7 +65,7 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 	reports := survey.ListReports()
 	q := &capacityQuery{survey: survey, reports: reports, comparer: s.surveyor.NewCachingComparer(&reports)}
 	q.present = q.comparer.NewCluster(forLosses).AsExpected()
-	if err := q.applyScenario(&asked); err != nil {
+	if err := q.applyScenario(forLosses, &asked); err != nil {
 		return nil, err
 	}
 
@@ -74,6 +75,7 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 		out.Scenario = &asked
 	}
 	remaining := Reports{Received: listRemaining(reports.Received, q.scenario)}
+	q.cordoned = s.findCordoned(remaining.Received)
 	out.Storage, out.Notes = s.surveyor.gatherStorage(ctx, &remaining)
 	q.lacksStorage = len(out.Notes) > 0
 	addQuorum(&out, reports.Received, q.scenario)
@@ -91,7 +93,8 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 	}
 	out.Runway = s.computeRunway(ctx, q, &out)
 
-	if len(out.Silent)+len(out.Unplaced) == 0 {
+	if len(out.Silent) == 0 && !out.LacksPlaces() {
+		out.Assumed = q.listAssumedMigrations()
 		out.Peaks = q.listPeaks()
 		out.Comeback = q.describeComeback()
 		out.Expected = q.judgeOlderWeeks(ctx, &out)
@@ -105,7 +108,7 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 }
 
 // applyScenario sets the cluster that the answer is about, and completes the description of the scenario.
-func (q *capacityQuery) applyScenario(asked *api.Scenario) (err error) {
+func (q *capacityQuery) applyScenario(ctx context.Context, asked *api.Scenario) (err error) {
 	q.cluster.Cluster = q.present
 	if asked.IsZero() {
 		return nil
@@ -118,7 +121,8 @@ func (q *capacityQuery) applyScenario(asked *api.Scenario) (err error) {
 	if q.scenario, err = resolveScenario(asked, q.reports.Received, ofVMs.Memory); err != nil {
 		return err
 	}
-	q.cluster, q.hasScenario = q.present.Apply(q.scenario), true
+	q.cluster, _ = q.present.Apply(q.scenario).Settle(q.present, func() bool { return ctx.Err() != nil })
+	q.hasScenario = true
 
 	_, before := q.present.SumCapacity()
 	_, after := q.cluster.SumCapacity()
@@ -220,8 +224,15 @@ func (q *capacityQuery) listPeaks() []api.StoredPeak {
 	if left.Cores == 0 {
 		return nil
 	}
-	left.Cores -= q.addedCores
-	return raiseToPresent(q.history.ListPeaks(left), q.present, q.reports.findPresent())
+
+	peaks := raiseToPresent(q.history.ListPeaks(left), q.present, q.reports.findPresent())
+	for i := range peaks {
+		if peaks[i].Resource == api.ResourceCPU {
+			peaks[i].Level += float64(q.addedCores)
+			peaks[i].Added = float64(q.addedCores)
+		}
+	}
+	return peaks
 }
 
 // describeComeback returns nil for a single host, as listPeaks does.

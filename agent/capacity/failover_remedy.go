@@ -45,10 +45,14 @@ func (q *capacityQuery) findRemedy(ctx context.Context, c *api.Capacity) *api.Fa
 	if !lacksVotes {
 		limits := packing.RepairLimits{IsLate: s.isLate, NoteCutOff: func() { c.IsRepairCutOff = true }}
 		if _, q.repair = s.changed.RepairFailover(limits); len(q.repair) > 0 {
-			return &api.FailoverRemedy{Migrations: DescribeRepair(q.repair, planner.RepairFailover)}
+			return &api.FailoverRemedy{Migrations: q.describeRepair(q.repair)}
 		}
 
 		if remedy := s.findRelease(); remedy != nil {
+			return remedy
+		}
+
+		if remedy := s.findUncordon(); remedy != nil {
 			return remedy
 		}
 	}
@@ -108,7 +112,7 @@ func (s *remedySearch) findRelease() *api.FailoverRemedy {
 		return nil
 	}
 
-	remedy.Migrations = DescribeRepair(s.repair, planner.RepairFailover)
+	remedy.Migrations = s.describeRepair(s.repair)
 
 	return remedy
 }
@@ -142,7 +146,15 @@ func (s *remedySearch) tryModel(model *packing.HostReport, lacksCapacity bool, m
 
 		return scenario
 	}
-	suffices := func(count int) bool { return !s.isLate() && s.present.Apply(addHosts(count)).ToleratesEachFailure() }
+	suffices := func(count int) bool {
+		if s.isLate() {
+			return false
+		}
+
+		_, hasFailover := s.present.Apply(addHosts(count)).Settle(s.present, s.isLate)
+
+		return hasFailover
+	}
 
 	count := 0
 	if lacksCapacity {

@@ -54,7 +54,7 @@ func (f *forecast) keepEarlierAdvice(out *api.Runway) {
 	fresh := f.extractAdvice(out)
 	kept := f.SettleAdvice(fresh) // another host may have sent it
 	hasModel := slices.ContainsFunc(f.Reports, func(report *packing.HostReport) bool { return report.Name == kept.Purchase.Like })
-	if !fresh.Confirms(kept) || kept.Purchase.Hosts > 0 && !hasModel {
+	if !fresh.Confirms(kept) || len(out.Uncordons) > 0 || kept.Purchase.Hosts > 0 && !hasModel {
 		return
 	}
 	out.LastsByMigrations = kept.LastsByMigrations

@@ -22,7 +22,7 @@ const (
 
 // addRemedy adds what makes the cluster last until the horizon: migrations, or else the fewest and smallest hosts.
 func (f *forecast) addRemedy(out *api.Runway) {
-	if len(f.Cluster.Unplaced) > 0 { // the cluster lacks their demand
+	if f.Cluster.LacksPlaces() { // the cluster lacks their demand
 		return
 	}
 	slow, expected, fast := f.predictGrowth(float64(out.HorizonDays))
@@ -33,6 +33,10 @@ func (f *forecast) addRemedy(out *api.Runway) {
 	}
 	if out.State != api.RunwayExhausted && f.lastsByMigrations(expected) {
 		out.LastsByMigrations = true
+		return
+	}
+	if f.lastsWithCordoned(expected) {
+		out.Uncordons = f.Cordoned.names
 		return
 	}
 	var best *packing.HostReport

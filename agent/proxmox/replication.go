@@ -72,6 +72,7 @@ func (m *Manager) fetchReplicas(ctx context.Context, node string) (map[word][]sa
 			Host:        string(job.Target),
 			State:       job.findState(),
 			LastSuccess: job.LastSync.asTime(),
+			NextRun:     job.NextSync.asTime(),
 			IsSyncing:   job.PID > 0,
 		})
 	}

@@ -46,6 +46,7 @@ type Replica struct {
 	Job, Host   string
 	State       ReplicaState
 	LastSuccess time.Time // zero: never
+	NextRun     time.Time // zero: none is scheduled
 	IsSyncing   bool
 }
 
@@ -57,7 +58,7 @@ func (r Replica) isRecent() bool {
 
 // Summarize returns what other hosts need to know of the replica.
 func (r Replica) Summarize() guestspec.Replica {
-	return guestspec.Replica{Node: r.Host, SyncedAt: r.LastSuccess.UTC(), IsRecent: r.isRecent()}
+	return guestspec.Replica{Node: r.Host, SyncedAt: r.LastSuccess.UTC(), DueAt: r.NextRun.UTC(), IsRecent: r.isRecent()}
 }
 
 func (r Replica) describe() string {

@@ -192,7 +192,7 @@ func writeOverview(w io.Writer, c *api.Capacity, o display.Overview) {
 }
 
 func writeCapacityDetails(w io.Writer, c *api.Capacity, withoutGuests []api.FullStorage, idleWatts float64, verbose bool) {
-	if len(c.Unplaced) > 0 { // the tables would leave them out
+	if c.LacksPlaces() { // the tables would leave them out
 		cli.WriteRow(w)
 		for i, vm := range c.Unplaced {
 			if verbose || i == 0 {

@@ -162,7 +162,12 @@ func (p *packing) sumOlderWeeks(u *unit, h *host) *longterm.OlderWeeks {
 }
 
 // expectOn returns the peaks of a host with some older weeks, which may be nil, in a period.
-func (c *Cluster) expectOn(h *host, weeks *longterm.OlderWeeks, from time.Time, lasts time.Duration) longterm.OlderPeaks {
+func (c *Cluster) expectOn(
+	h *host,
+	weeks *longterm.OlderWeeks,
+	from time.Time,
+	lasts time.Duration,
+) longterm.OlderPeaks {
 	if weeks == nil {
 		return longterm.OlderPeaks{}
 	}

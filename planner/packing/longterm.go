@@ -57,7 +57,7 @@ func (c *Cluster) withProfiles(change func(*planner.Profile) *planner.Profile) *
 // RepairFailover returns the cluster after the migrations that restore N+1, and these; nil: none were found.
 // They copy no disks, whatever the limits say.
 func (c Changed) RepairFailover(limits RepairLimits) (Changed, []Relocation) {
-	if _, needs := c.WithoutReservations().SumCapacity(); len(c.Unplaced) > 0 || needs.CPU > c.SumAfterFailure().Cores {
+	if _, needs := c.WithoutReservations().SumCapacity(); c.LacksPlaces() || needs.CPU > c.SumAfterFailure().Cores {
 		return c, nil
 	}
 
@@ -68,7 +68,10 @@ func (c Changed) RepairFailover(limits RepairLimits) (Changed, []Relocation) {
 		}
 	}
 
-	limits.MayMove = func(vm planner.VMID, _, _ planner.HostID) bool { return !isTied[vm] }
+	mayMove := limits.MayMove
+	limits.MayMove = func(vm planner.VMID, from, to planner.HostID) bool {
+		return !isTied[vm] && (mayMove == nil || mayMove(vm, from, to))
+	}
 	relocations := c.NewMoveCheck().FindFailoverRepair(limits)
 	return c.WithRelocations(relocations), relocations
 }

@@ -37,6 +37,9 @@ type Changed struct {
 	models modelsOf
 }
 
+// LacksPlaces reports whether more capacity would give any of Unplaced a host. The others are set aside.
+func (c Changed) LacksPlaces() bool { return slices.ContainsFunc(c.Unplaced, Move.lacksCapacity) }
+
 // WithComparerOf returns the result of one Apply, asking its hosts as another cluster of the same sheets does.
 func (c Changed) WithComparerOf(unchanged *Cluster) Changed {
 	c.Cluster = c.WithComparer(c.models.wrapComparer(unchanged.compare))
@@ -271,7 +274,7 @@ func (c Changed) ToleratesEachFailure() bool {
 }
 
 func (c Changed) toleratesLosses(cases []lossCase) bool {
-	if slices.ContainsFunc(c.Unplaced, Move.lacksCapacity) {
+	if c.LacksPlaces() {
 		return false
 	}
 

@@ -56,7 +56,8 @@ func TestOlderWeeksKeepTheirTimeOfDay(t *testing.T) {
 	weeks := sent.CutOlderWeeks(midMorning, nil)
 
 	atPeak := weeks.Expect(1, midMorning, midMorning.Add(time.Hour), time.Hour)
-	if want := (Expected{Last: 1, Usual: 102, High: 255, UsualWeek: 3, HighWeek: 2}); atPeak != want || !atPeak.IsQuiet() {
+	if want := (Expected{Last: 1, Usual: 102, High: 255, UsualWeek: 3, HighWeek: 2}); atPeak != want ||
+		!atPeak.IsQuiet() {
 		t.Errorf("got %+v, want %+v", atPeak, want)
 	}
 

@@ -76,7 +76,8 @@ func TestVerdictNamesTheOlderWeeksThatDoNotFit(t *testing.T) {
 			capacity := Ask[api.Capacity](s.Hosts[1], "GET /capacity", nil)
 			text := readOverview(capacity)
 
-			isRight := capacity.Fits == c.fits && capacity.Verdict.IsOK() == c.fits && capacity.Risks.IsOK() != c.isAtRisk
+			isRight := capacity.Fits == c.fits && capacity.Verdict.IsOK() == c.fits &&
+				capacity.Risks.IsOK() != c.isAtRisk
 			if !isRight || !strings.Contains(text, c.says) || strings.Contains(text, c.omits) {
 				t.Errorf("after %s:\n%s", c.name, text)
 			}

@@ -11,8 +11,10 @@ import (
 func TabulateRecord(weeks []api.PastWeek) Table {
 	table := Table{
 		Title: "Expected and actual CPU peaks",
-		Note:  api.SummarizeRecord(weeks) + " Each week was expected from the five before it. Figures are hourly means, in cores.",
-		Head:  []string{"Week from", "Usual", "High", "Actual"},
+		Note: api.SummarizeRecord(
+			weeks,
+		) + " Each week was expected from the five before it. Figures are hourly means, in cores.",
+		Head: []string{"Week from", "Usual", "High", "Actual"},
 	}
 
 	formatCores := func(cores float64) string { return fmt.Sprintf("%.1f", cores) }

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"slices"
 
 	"headroom/agent/api"
@@ -16,7 +17,7 @@ type Failure struct {
 // JudgeFailure is OK only if nothing about this host speaks against N+1. l is one of the hosts or zones of c.
 func JudgeFailure(c *api.Capacity, l *api.Loss) Failure {
 	recovery := describeRecovery(l)
-	homeless := "no place for " + Count(len(l.Homeless), "guest")
+	homeless := "no place for " + Count(countStranded(l), "guest")
 	isHost := l.Memory != nil || !slices.ContainsFunc(c.Zones, func(zone api.Loss) bool { return zone.Name == l.Name })
 
 	switch {
@@ -35,4 +36,17 @@ func JudgeFailure(c *api.Capacity, l *api.Loss) Failure {
 	}
 
 	return Failure{api.VerdictOK, "all guests fit elsewhere", "yes"}
+}
+
+// countStranded agrees with the list of fates, which also has the guests that HA sends where they cannot start.
+func countStranded(l *api.Loss) int {
+	stranded := 0
+
+	for _, guest := range l.Fates {
+		if guest.Fate == api.FateStranded {
+			stranded++
+		}
+	}
+
+	return cmp.Or(stranded, len(l.Homeless))
 }

@@ -101,14 +101,14 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 		return o
 	}
 
-	o.State = slices.Concat([]string{c.Summary()}, c.ExplainExpected(), doubts)
+	o.State = slices.Concat([]string{c.Summary()}, c.ExplainScenario(), c.ExplainExpected(), doubts)
 	o.Failover = cmp.Or(c.Verdict.State, c.JudgeFailover().State)
 	if len(doubts) > 0 {
 		o.addStep(urgentFailover, "Clear up what is uncertain before you rely on this verdict.")
 	}
 
 	o.addFailoverStep(c)
-	if c.Runway != nil && len(c.Unplaced) == 0 {
+	if c.Runway != nil && !c.LacksPlaces() {
 		o.addRunway(c)
 		if !c.Comeback.IsShort() {
 			o.State = append(o.State, c.ExplainComeback()...)

@@ -18,6 +18,13 @@ func readScenario(form url.Values) (api.Scenario, error) {
 	form = maps.Clone(form)
 	form.Set("vm_like", strings.TrimSpace(form.Get("vm_like")))
 
+	// A description without a number adds one, but the number 0 adds none.
+	for number, descriptions := range map[string][]string{"add_vms": {"vm_like"}, "add_hosts": {"host_like", "host_cores", "host_gib"}} {
+		if form.Get(number) == "0" {
+			maps.DeleteFunc(form, func(name string, _ []string) bool { return slices.Contains(descriptions, name) })
+		}
+	}
+
 	if text := form.Get("host_gib"); text != "" {
 		gib, err := strconv.ParseFloat(text, 64)
 		if err != nil {
