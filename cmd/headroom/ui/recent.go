@@ -89,12 +89,6 @@ func (c *recentCache[K, V]) findOrLoad(key K, lifetime time.Duration, load func(
 	return entry.latest
 }
 
-func (c *recentCache[K, V]) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	clear(c.entries)
-}
-
 func startAnswer[V any](load func(context.Context) (V, error)) *answer[V] {
 	a := &answer[V]{done: make(chan struct{})}
 	go func() {
