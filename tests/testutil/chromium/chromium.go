@@ -68,7 +68,9 @@ func (b *Browser) Do(steps ...chromedp.Action[chromedp.Void]) error {
 
 // Open loads a page of the web UI, and waits for all its parts. On a busy machine, the web UI first sends a placeholder.
 func Open(url string) chromedp.Action[chromedp.Void] {
-	return chromedp.Steps(chromedp.Navigate(url), chromedp.WaitNotPresent("p.pending"), chromedp.WaitVisible("footer"))
+	awaitPage := chromedp.WaitVisible("footer") // a login link first shows a page without one
+
+	return chromedp.Steps(chromedp.Navigate(url), awaitPage, chromedp.WaitNotPresent("p.pending"), awaitPage)
 }
 
 // followConsole collects errors until the browser ends.
