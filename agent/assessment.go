@@ -73,6 +73,7 @@ func (a *Agent) serveRecording(ctx context.Context, h *recording.Host, year tren
 	a.failures.Serve()
 	a.analysis.Queries.Serve()
 	a.analysis.Queries.NoteYear(year)
+	a.analysis.Habits.LearnRecording(h, time.Now())
 
 	publishView := func(ctx context.Context) { a.loop.PublishRecording(ctx, a.poller, h) }
 	publishView(ctx)

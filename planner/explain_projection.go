@@ -7,6 +7,7 @@ import (
 	"headroom/internal/units"
 	"headroom/planner/projection"
 	"headroom/planner/risk"
+	"headroom/predict/longterm"
 )
 
 // ProjectLoad returns the scenarios by which the host decides, as curves over time. Of several disks or uplinks, it returns
@@ -14,6 +15,38 @@ import (
 // Its types are internal: other programs use GET /history/load.
 func (h Host) ProjectLoad(now time.Time, groups ...[]VMID) (whole projection.Load, parts []projection.Load) {
 	return h.newProjector(now).projectLoad(groups)
+}
+
+// ProjectUsualLoad is ProjectLoad for charts, which reach beyond the forecasts. Its CPU curves have their usual weeks.
+func (h Host) ProjectUsualLoad(now time.Time, groups ...[]VMID) (whole projection.Load, parts []projection.Load) {
+	p := h.newProjector(now)
+	whole, parts = p.projectLoad(groups)
+
+	p.addUsualWeek(&whole[units.CPU], func(id VMID) bool { return !h.IsArriving(id) })
+	for i, group := range groups {
+		p.addUsualWeek(&parts[i][units.CPU], func(id VMID) bool { return slices.Contains(group, id) })
+	}
+	return whole, parts
+}
+
+// addUsualWeek completes the curve of some VMs.
+func (p *projector) addUsualWeek(cpu *projection.Curve, isPart func(VMID) bool) {
+	var older *longterm.OlderWeeks
+	for i := range p.host.VMs {
+		vm, lastWeek := &p.host.VMs[i], p.demands[i][units.CPU].History
+		if !isPart(vm.ID) || len(lastWeek) < risk.HistorySteps || !vm.OlderLoad.Covers(p.now) {
+			continue
+		}
+
+		if older == nil {
+			older = longterm.RepeatWeek(p.now, cpu.Week)
+		}
+		older.ReplaceGuest(vm.OlderLoad, p.now, lastWeek)
+	}
+
+	if older != nil {
+		cpu.UsualWeek = older.RaiseToUsual(cpu.Week, p.now)
+	}
 }
 
 // ProjectSettledLoad is ProjectLoad as it will be once the incoming VMs have arrived.

@@ -42,6 +42,7 @@ func (f chartFrame) NewCurves(history metricColumns, load *projection.Load) (all
 		if projected.IsKnown {
 			c.Present = api.KnownOrNil(projected.Present)
 			c.RepeatsFrom = projected.FindForecastEnd().UTC()
+			c.RepeatsUsualWeek = projected.UsualWeek != nil
 		}
 
 		c.Expected, c.High = f.SampleFuture(projected)

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/cluster"
 	"headroom/agent/driver"
 	"headroom/agent/platform"
+	"headroom/agent/recording"
 	"headroom/agent/records"
 	"headroom/agent/state"
 	"headroom/agent/work"
@@ -106,6 +107,13 @@ func (k *Habits) Run(ctx context.Context) error {
 
 	work.Repeat(ctx, firstRound, habitsInterval, k.learnGuests)
 	return nil
+}
+
+// LearnRecording takes the place of Run in an assessment, whose guests all run.
+func (k *Habits) LearnRecording(recorded *recording.Host, now time.Time) {
+	for id, g := range recorded.Guests {
+		k.setGuest(newKey("", id), &guest{entry: catalogEntry{ID: id, IsRunning: true}, load: g.LearnLoad(now)})
+	}
 }
 
 // Relearn must be called when older data was added to the history of a guest.

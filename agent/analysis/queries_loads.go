@@ -205,7 +205,7 @@ func (s *Service) drawHost(frame chartFrame, moves []api.LoadMove) (out hostCurv
 	for _, to := range destinations {
 		groups = append(groups, leaving[to])
 	}
-	whole, parts := omitArrivals(v).ProjectLoad(s.findPresent(), groups...)
+	whole, parts := omitArrivals(v).ProjectUsualLoad(s.findPresent(), groups...)
 
 	history, err := s.readHostPast(frame)
 	if err != nil {
@@ -315,7 +315,7 @@ func (s *Service) drawGuest(frame chartFrame, id string) (out hostCurves, err er
 	var load projection.Load
 	host := &s.opts.View().Host
 	if vm := state.FindVM(host, planner.VMID(id)); vm != nil {
-		load, _ = planner.Host{VMs: []planner.VM{*vm}, Lookahead: host.Lookahead}.ProjectLoad(s.findPresent())
+		load, _ = planner.Host{VMs: []planner.VM{*vm}, Lookahead: host.Lookahead}.ProjectUsualLoad(s.findPresent())
 		out.IsHere = !vm.Suspended
 	}
 

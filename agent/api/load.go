@@ -93,6 +93,8 @@ type LoadCurve struct {
 	Expected    Values    `json:"expected"`
 	High        Values    `json:"high"`
 	RepeatsFrom time.Time `json:"repeats_from,omitzero"`
+	// RepeatsUsualWeek means that each repeated hour has at least its demand in the second busiest of the four weeks before.
+	RepeatsUsualWeek bool `json:"repeats_usual_week,omitempty"`
 	// Planned is Expected after the migrations of the query. It is absent if none concerns the host.
 	Planned Values `json:"planned,omitempty"`
 	// Relief is how those migrations that leave the host change its peak.

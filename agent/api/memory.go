@@ -17,6 +17,8 @@ type MemoryUse struct {
 	AllocatedMiB float64 `json:"allocated_mib"`
 	// ReservedMiB is the part of it, and of NeededMiB, that reservations have. Only capacity reports and drains give it.
 	ReservedMiB float64 `json:"reserved_mib,omitempty"`
+	// ReservedLaterMiB is in neither, because its reservations have not begun. N+1 and admission keep it already.
+	ReservedLaterMiB float64 `json:"reserved_later_mib,omitempty"`
 	// UsedMiB is what the guests have resident now. One that is not measured counts with its size.
 	UsedMiB *float64 `json:"used_mib,omitempty"`
 	// NeededMiB is what the guests may need, by their history and their sizes.
@@ -45,6 +47,9 @@ func (u *MemoryUse) DescribeShares() string {
 	text := units.FormatPercent(u.Share()) + " allocated"
 	if u.ReservedMiB > 0 && u.UsableMiB > 0 {
 		text += " (" + units.FormatPercent(u.ReservedMiB/u.UsableMiB) + " to reservations)"
+	}
+	if u.ReservedLaterMiB > 0 && u.UsableMiB > 0 {
+		text += ", " + units.FormatPercent(u.ReservedLaterMiB/u.UsableMiB) + " reserved for later"
 	}
 	if u.UsedMiB == nil || !(u.UsableMiB > 0) {
 		return text

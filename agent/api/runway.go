@@ -112,6 +112,8 @@ type RunwayExtension struct {
 	// Hardware is that of the host Like, whose capacity for VMs is Cores and MemoryMiB.
 	// It has no MemoryUse, so that equal advice compares as equal.
 	Hardware HostHardware `json:"hardware,omitzero"`
+	// NeedsMigrations means that so few hosts last only if some VMs migrate as the load grows.
+	NeedsMigrations bool `json:"needs_migrations,omitempty"`
 	// FewestHosts and MostHosts are needed at the slowest and the fastest growth that agrees with the history.
 	FewestHosts int `json:"fewest_hosts,omitempty"`
 	MostHosts   int `json:"most_hosts,omitempty"`
@@ -208,6 +210,8 @@ func (r Runway) DescribeRemedy() string {
 		return fmt.Sprintf("No new host is needed for %d days if you uncordon %s.", days, names.ListFew(r.Uncordons))
 	case r.TimedOut == RunwayPartExtension:
 		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
+	case r.Extension != nil && r.Extension.NeedsMigrations:
+		return fmt.Sprintf("For %d days of this growth, add %s, and make the migrations that the cluster plan will list.", days, r.Extension.describe())
 	case r.Extension != nil && r.HasGrowth():
 		return fmt.Sprintf("For %d days of this growth, add %s.", days, r.Extension.describe())
 	case r.Extension != nil:

@@ -69,7 +69,7 @@ func newLosses(g *Reports, losses []packing.Loss) []api.Loss {
 		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: listHomeless(l.Moves), During: l.During}
 		out[i].FitsAtMeasuredUse = l.FitsAtMeasuredUse
 		if l.Report != nil {
-			out[i].Memory = NewMemoryUse(l.Report, l.Report.SumMemory())
+			out[i].Memory = describeMemory(l.Report, g.findPresent())
 			out[i].Hardware = g.describeHardware(l.Report)
 		}
 		for _, m := range l.Moves {

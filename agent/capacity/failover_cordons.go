@@ -34,8 +34,8 @@ func (s *remedySearch) findUncordon() *api.FailoverRemedy {
 
 	remedy := &api.FailoverRemedy{Uncordons: s.cordoned.names}
 
-	opened, hasFailover := s.present.WithHostsOpen(s.cordoned.ids).Apply(s.scenario).Settle(s.present, s.isLate)
-	if hasFailover {
+	opened := s.present.WithHostsOpen(s.cordoned.ids).Apply(s.scenario)
+	if opened.ToleratesOnceSettled(s.present, s.isLate) {
 		return remedy
 	}
 

@@ -40,7 +40,7 @@ func (q *capacityQuery) judgeOlderWeeks(ctx context.Context, c *api.Capacity) *a
 
 	out.High.BreaksFailover = q.breaksFailoverIn(ctx, expected.HighWeek)
 	if out.High.BreaksFailover && !out.IsQuiet {
-		out.Usual.BreaksFailover = q.breaksFailoverIn(ctx, expected.UsualWeek)
+		out.Usual.BreaksFailover = expected.UsualWeek == expected.HighWeek || q.breaksFailoverIn(ctx, expected.UsualWeek)
 	}
 
 	return out
@@ -55,11 +55,9 @@ func (q *capacityQuery) breaksFailoverIn(ctx context.Context, week int) bool {
 	then := packing.Changed{Cluster: q.comparer.NewCluster(ctx).InWeek(week)}
 	before := then.Cluster
 
-	if q.hasScenario {
+	if !q.scenario.IsZero() {
 		then = then.Apply(q.scenario)
 	}
 
-	_, hasFailover := then.Settle(before, func() bool { return ctx.Err() != nil })
-
-	return !hasFailover && ctx.Err() == nil
+	return !then.ToleratesOnceSettled(before, func() bool { return ctx.Err() != nil }) && ctx.Err() == nil
 }

@@ -11,7 +11,7 @@ import (
 // describeRepair returns the migrations that an operator would make. Only a repair that needs none of these names
 // the VMs that a what-if has made up.
 func (q *capacityQuery) describeRepair(repair []packing.Relocation) []api.PlanMove {
-	if traced := q.present.TraceRelocations(repair); q.hasScenario && len(traced) > 0 {
+	if traced := q.present.TraceRelocations(repair); !q.scenario.IsZero() && len(traced) > 0 {
 		repair = traced
 	}
 
@@ -20,7 +20,7 @@ func (q *capacityQuery) describeRepair(repair []packing.Relocation) []api.PlanMo
 
 // listAssumedMigrations returns api.Capacity.Assumed. The remedy has the last word on its own VMs.
 func (q *capacityQuery) listAssumedMigrations() []api.PlanMove {
-	if !q.hasScenario {
+	if q.scenario.IsZero() {
 		return nil
 	}
 

@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"headroom/agent/trend"
 	"headroom/internal/names"
 	"headroom/internal/units"
-	"headroom/planner"
 	"headroom/planner/packing"
 )
 
@@ -21,65 +19,6 @@ const (
 	firstRunway    = 10 * time.Minute
 	runwayInterval = 2 * time.Hour
 )
-
-// resolveScenario finds the hosts and the VM that a scenario names, and completes its description of new hosts.
-func resolveScenario(asked *api.Scenario, reports []*packing.HostReport, allocated planner.MiB) (packing.Scenario, error) {
-	share := asked.GrowthPercent / 100
-	s := packing.Scenario{Hosts: asked.AddHosts, VMs: asked.AddVMs, CPUGrowth: share, MoreMemory: allocated * planner.MiB(share)}
-	s.HostSize = planner.Capacity{CPU: planner.Cores(asked.HostCores), Memory: planner.MiB(asked.HostMemoryMiB)}
-	nameHost := func(report **packing.HostReport) (name, id string) { return (*report).Name, string((*report).ID) }
-	for _, name := range asked.Without {
-		report, err := findOne("reachable host", "cluster", reports, name, nameHost)
-		if err != nil {
-			return s, err
-		}
-		s.Without = append(s.Without, report.ID)
-	}
-	if s.Hosts == 0 && len(listRemaining(reports, s)) == 0 {
-		return s, fmt.Errorf("%w: no host would be left", api.ErrInvalid)
-	}
-	if s.Hosts > 0 {
-		largest := slices.MinFunc(reports, compareSizes)
-		model, err := findOne("reachable host", "cluster", reports, cmp.Or(asked.HostLike, string(largest.ID)), nameHost)
-		if err != nil {
-			return s, err
-		}
-		s.HostLike, asked.HostLike = model.ID, model.Name
-		asked.HostCores = cmp.Or(asked.HostCores, float64(model.Size().CPU))
-		asked.HostMemoryMiB = cmp.Or(asked.HostMemoryMiB, float64(model.Memory))
-	}
-	if s.VMs == 0 {
-		return s, nil
-	}
-	var vms []packing.VM
-	for _, report := range reports {
-		vms = append(vms, slices.DeleteFunc(slices.Clone(report.VMs), func(vm packing.VM) bool { return vm.Arrives })...)
-	}
-	nameVM := func(vm *packing.VM) (name, id string) { return vm.Need.Name, string(vm.Need.VM) }
-	hasReference := func(vm packing.VM) bool { return names.MatchesReference(vm.Reference, asked.VMLike) }
-	if i := slices.IndexFunc(vms, hasReference); i >= 0 && len(names.Find(vms, asked.VMLike, nameVM)) == 0 {
-		s.VMLike = vms[i].Need.VM
-		return s, nil
-	}
-	model, err := findOne("running VM", "vms --all", vms, asked.VMLike, nameVM)
-	s.VMLike = model.Need.VM
-	return s, err
-}
-
-func findOne[T any](kind, listCommand string, items []T, written string, keys func(*T) (name, id string)) (none T, err error) {
-	found := names.Find(items, written, keys)
-	switch len(found) {
-	case 0:
-		return none, fmt.Errorf("%w: no %s is named %.80q; `headroom %s` lists them", api.ErrNotFound, kind, written, listCommand)
-	case 1:
-		return items[found[0]], nil
-	}
-	return none, fmt.Errorf("%w: %.80q matches more than one %s: give its ID", api.ErrInvalid, written, kind)
-}
-
-func listRemaining(reports []*packing.HostReport, s packing.Scenario) []*packing.HostReport {
-	return slices.DeleteFunc(slices.Clone(reports), func(report *packing.HostReport) bool { return slices.Contains(s.Without, report.ID) })
-}
 
 // ListPeaks compares the peaks of the stored history, or the present demand of a cluster, with some hosts.
 func (s *FailoverChecker) ListPeaks(ctx context.Context, present *packing.Cluster, left packing.Remainder) []api.StoredPeak {
@@ -134,9 +73,12 @@ func (s *FailoverChecker) computeRunway(ctx context.Context, q *capacityQuery, c
 	limited, cancel := context.WithTimeout(ctx, runwayTime)
 	defer cancel()
 	judged := q.askUntil(limited)
-	in.Cluster = judged.WithOffGuests().AtMeasuredUse()
-	in.Cluster.Cluster = in.Cluster.WithoutShortReservations()
+	in.Cluster = prepareForRunway(judged)
 	in.IsLate = func() bool { return limited.Err() != nil }
+	in.AddHosts = func(model *packing.HostReport, count int) packing.Changed {
+		present := q.comparer.NewCluster(limited).AsExpected()
+		return prepareForRunway(present.Apply(q.addHosts(model, count)).Settle(present, in.IsLate))
+	}
 	out := computeRunway(in)
 
 	switch { // the runway leaves out the recent load and short reservations, and N+1 does not
@@ -150,6 +92,12 @@ func (s *FailoverChecker) computeRunway(ctx context.Context, q *capacityQuery, c
 		out.Margin = &api.GrowthMargin{}
 	}
 	return out
+}
+
+func prepareForRunway(c packing.Changed) packing.Changed {
+	c = c.WithOffGuests().AtMeasuredUse()
+	c.Cluster = c.WithoutShortReservations()
+	return c
 }
 
 // isClosedForNow reports whether a host will take VMs again, so that a runway without it would advise a needless purchase.

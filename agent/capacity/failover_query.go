@@ -29,12 +29,13 @@ var errAnswerIsLate = errors.New("the time for the answer is up")
 
 // capacityQuery is the work on one api.Capacity.
 type capacityQuery struct {
-	survey      *Survey
-	reports     Reports
-	comparer    *Comparer
-	present     *packing.Cluster
-	scenario    packing.Scenario
-	hasScenario bool
+	survey   *Survey
+	reports  Reports
+	comparer *Comparer
+	present  *packing.Cluster
+	scenario packing.Scenario
+	// replaced names the hosts that the scenario leaves as they are, because it adds the same hardware for them.
+	replaced []string
 	// cluster is as it would be after the scenario, which adds addedCores to its demand. That is addedShare of it.
 	cluster    packing.Changed
 	addedCores planner.Cores
@@ -102,7 +103,8 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 	}
 
 	sleepNotes := s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1")
-	out.Notes = slices.Concat(q.comparer.ListNotes(), sleepNotes, out.Notes, explainReservations(remaining.Received))
+	reservationNotes := explainReservations(remaining.Received, reports.findPresent())
+	out.Notes = slices.Concat(q.comparer.ListNotes(), sleepNotes, out.Notes, reservationNotes, q.explainReplacements())
 	q.answer, q.losses = out, losses
 	return q, nil
 }
@@ -121,8 +123,10 @@ func (q *capacityQuery) applyScenario(ctx context.Context, asked *api.Scenario) 
 	if q.scenario, err = resolveScenario(asked, q.reports.Received, ofVMs.Memory); err != nil {
 		return err
 	}
-	q.cluster, _ = q.present.Apply(q.scenario).Settle(q.present, func() bool { return ctx.Err() != nil })
-	q.hasScenario = true
+	if q.scenario, q.replaced = cancelReplacements(q.scenario, q.reports.Received); q.scenario.IsZero() {
+		return nil
+	}
+	q.cluster = q.present.Apply(q.scenario).Settle(q.present, func() bool { return ctx.Err() != nil })
 
 	_, before := q.present.SumCapacity()
 	_, after := q.cluster.SumCapacity()
@@ -132,7 +136,7 @@ func (q *capacityQuery) applyScenario(ctx context.Context, asked *api.Scenario) 
 }
 
 func (q *capacityQuery) mayHaveSpareHosts() bool {
-	return len(q.answer.Silent)+len(q.answer.Unplaced) == 0 && !q.changesVoters()
+	return len(q.answer.Silent) == 0 && !q.answer.LacksPlaces() && !q.changesVoters()
 }
 
 // changesVoters reports whether the scenario outdates what the hosts have said about the voters that may be off.
@@ -150,11 +154,20 @@ func listReservations(reports []*packing.HostReport) (reservations []string) {
 	return slices.Compact(reservations)
 }
 
-func explainReservations(reports []*packing.HostReport) []string {
+func explainReservations(reports []*packing.HostReport, now time.Time) []string {
 	reservations := listReservations(reports)
 	if len(reservations) == 0 {
 		return nil
 	}
+
+	for _, report := range reports {
+		for _, o := range report.Holds {
+			if i := slices.Index(reservations, o.Name); i >= 0 && o.From.After(now) {
+				reservations[i] += " (from " + o.From.UTC().Format(time.DateOnly) + ", but kept free already)"
+			}
+		}
+	}
+
 	return []string{"These reservations take capacity on their hosts, but N+1 keeps none for them on other hosts: " +
 		names.ListFew(reservations) + "."}
 }

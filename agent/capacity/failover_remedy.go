@@ -139,21 +139,9 @@ func (s *remedySearch) findPurchase(c *api.Capacity) (best *api.FailoverRemedy) 
 
 // tryModel returns nil unless at most so many hosts like one give the cluster the capacity and the votes.
 func (s *remedySearch) tryModel(model *packing.HostReport, lacksCapacity bool, most int) *api.FailoverRemedy {
-	addHosts := func(count int) packing.Scenario {
-		scenario := s.scenario
-		scenario.HostLike = model.ID
-		scenario.Hosts += count
-
-		return scenario
-	}
+	addHosts := func(count int) packing.Scenario { return s.addHosts(model, count) }
 	suffices := func(count int) bool {
-		if s.isLate() {
-			return false
-		}
-
-		_, hasFailover := s.present.Apply(addHosts(count)).Settle(s.present, s.isLate)
-
-		return hasFailover
+		return !s.isLate() && s.present.Apply(addHosts(count)).ToleratesOnceSettled(s.present, s.isLate)
 	}
 
 	count := 0

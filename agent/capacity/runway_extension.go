@@ -16,8 +16,6 @@ const (
 	// An extension has at most maxNewHosts, of one of the cluster's maxModels largest sizes.
 	maxNewHosts = 32
 	maxModels   = 3
-	// futureRepairAttempts limits the search for migrations in a cluster that has grown.
-	futureRepairAttempts = 60
 )
 
 // addRemedy adds what makes the cluster last until the horizon: migrations, or else the fewest and smallest hosts.
@@ -52,9 +50,43 @@ func (f *forecast) addRemedy(out *api.Runway) {
 	if best == nil {
 		return
 	}
-	out.Extension = newPurchase(best, count)
-	out.Extension.FewestHosts = f.countHosts(slow, best, least, count-1)
-	out.Extension.MostHosts = f.countHosts(fast, best, count, 2*maxNewHosts)
+	out.Extension = f.confirmPurchase(expected, best, max(1, least), count)
+	if e := out.Extension; e != nil {
+		e.FewestHosts = f.countHosts(slow, best, least, e.Hosts-1)
+		e.MostHosts = f.countHosts(fast, best, e.Hosts, 2*maxNewHosts)
+	}
+}
+
+// confirmPurchase corrects an estimate to the fewest hosts with which the what-if advises no more; nil: none are found.
+func (f *forecast) confirmPurchase(growth packing.Scenario, model *packing.HostReport, least, estimate int) *api.RunwayExtension {
+	const maxCorrection = 2
+
+	try := func(count int) *api.RunwayExtension {
+		extended := *f
+		extended.Cluster = f.AddHosts(model, count).WithoutRecentLoad()
+		extended.overloaded = extended.Cluster.CountOverloaded()
+
+		purchase := newPurchase(model, count)
+		purchase.NeedsMigrations = !extended.hasCapacityAfter(growth)
+		if purchase.NeedsMigrations && (f.IsLate() || !extended.lastsByMigrations(growth)) {
+			return nil
+		}
+		return purchase
+	}
+
+	var best *api.RunwayExtension
+	for count := estimate - 1; count >= least; count-- {
+		fewer := try(count)
+		if fewer == nil {
+			break
+		}
+		best = fewer
+	}
+
+	for count := estimate; best == nil && count <= estimate+maxCorrection; count++ {
+		best = try(count)
+	}
+	return best
 }
 
 func newPurchase(model *packing.HostReport, hosts int) *api.RunwayExtension {
@@ -90,11 +122,7 @@ func (f *forecast) lastsByMigrations(s packing.Scenario) bool {
 	if lacking := f.sumLacking(s); lacking.CPU > 0 || lacking.Memory > 0 {
 		return false
 	}
-	attempts := 0
-	repaired, _ := f.Cluster.Apply(s).RepairFailover(packing.RepairLimits{IsLate: func() bool {
-		attempts++
-		return attempts > futureRepairAttempts || f.IsLate()
-	}})
+	repaired, _ := f.Cluster.Apply(s).RepairFailover(packing.RepairLimits{Attempts: packing.QuickRepairAttempts, IsLate: f.IsLate})
 	return f.hasCapacity(repaired)
 }
 
@@ -128,16 +156,18 @@ func (f *forecast) countHosts(s packing.Scenario, model *packing.HostReport, lea
 
 // listModels returns one host of each of the largest sizes, the largest first.
 func listModels(reports []*packing.HostReport) []*packing.HostReport {
-	const tolerance = 0.1 // for the hosts' own use
 	models := slices.SortedFunc(slices.Values(reports), compareSizes)
 	models = slices.DeleteFunc(models, func(report *packing.HostReport) bool { return report.Closed != "" })
-	models = slices.CompactFunc(models, func(a, b *packing.HostReport) bool {
-		return math.Abs(float64(a.Memory/b.Memory-1)) < tolerance && math.Abs(float64(a.Size().CPU/b.Size().CPU-1)) < tolerance
-	})
+	models = slices.CompactFunc(models, haveSimilarSize)
 	return models[:min(len(models), maxModels)]
 }
 
 // compareSizes puts the host with most memory first.
 func compareSizes(a, b *packing.HostReport) int {
 	return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(b.Size().CPU, a.Size().CPU), cmp.Compare(a.Name, b.Name))
+}
+
+func haveSimilarSize(a, b *packing.HostReport) bool {
+	const tolerance = 0.1 // for the hosts' own use
+	return math.Abs(float64(a.Memory/b.Memory-1)) < tolerance && math.Abs(float64(a.Size().CPU/b.Size().CPU-1)) < tolerance
 }

@@ -51,6 +51,9 @@ func newGrowingInput() runwayInput {
 		in.Reports = append(in.Reports, packing.NewHostReport(h, nil, planner.DefaultPolicy(), now))
 	}
 	in.Cluster.Cluster = packing.NewCluster(in.Reports, 0, planner.DefaultPolicy(), now)
+	in.AddHosts = func(model *packing.HostReport, count int) packing.Changed {
+		return in.Cluster.Apply(packing.Scenario{Hosts: count, HostLike: model.ID})
+	}
 	for day := range 20 {
 		in.History.Cores = append(in.History.Cores, 3)
 		in.History.AllocatedMiB = append(in.History.AllocatedMiB, float64(1024*(82+2*day)))

@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"math"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/state"
@@ -19,6 +20,16 @@ func (g *Reports) describeHardware(changed *packing.HostReport) *api.HostHardwar
 		}
 	}
 	return nil
+}
+
+// describeMemory counts a reservation as allocated from its start.
+func describeMemory(report *packing.HostReport, now time.Time) *api.MemoryUse {
+	sums, later := report.SumMemory(), report.SumReservedLater(now)
+	sums.Reserved -= later
+
+	use := NewMemoryUse(report, sums)
+	use.ReservedLaterMiB = float64(later)
+	return use
 }
 
 // NewMemoryUse returns the memory of a host with some guests.

@@ -14,6 +14,7 @@ import (
 	"headroom/agent/resource"
 	"headroom/agent/trend"
 	"headroom/internal/units"
+	"headroom/predict/longterm"
 )
 
 // Cluster is what a driver has read.
@@ -81,6 +82,15 @@ type Guest struct {
 	PeakMiB, Received, Sent Series[float64]
 	// These are the shares of its time in which it was stalled because its host was full.
 	CPUPressure, MemoryPressure Series[float64]
+}
+
+// LearnLoad returns its hourly CPU demand, as an agent would have learned it; nil: it has no statistics.
+func (g *Guest) LearnLoad(now time.Time) *longterm.Load {
+	samples := make([]longterm.Sample, 0, Length/step)
+	for at := now.Add(-Length).Truncate(step); at.Before(now); at = at.Add(step) {
+		samples = append(samples, longterm.Sample{At: at, Cores: float64(g.Cores.Month.At(at))})
+	}
+	return longterm.LearnLoad(samples, step, nil, now)
 }
 
 // Pool is a storage pool with its earlier figures, in bytes.

@@ -27,14 +27,11 @@ func (s *HostReport) addOlderLoads(h *planner.Host, now time.Time) {
 		}
 
 		if sum == nil {
-			sum = cutOlderWeeks(nil, s.Demand, now)
+			sum = longterm.RepeatWeek(now, findLastWeek(s.Demand))
 		}
 
-		own := cutOlderWeeks(h.VMs[k].OlderLoad, need.Profile, now)
-		need.OlderLoad = own.ToLoad(now)
-
-		sum.Add(own, 1)
-		sum.Add(cutOlderWeeks(nil, need.Profile, now), -1)
+		need.OlderLoad = h.VMs[k].OlderLoad.KeepOlderWeeks(now)
+		sum.ReplaceGuest(need.OlderLoad, now, findLastWeek(need.Profile))
 	}
 
 	if sum != nil {
@@ -42,9 +39,7 @@ func (s *HostReport) addOlderLoads(h *planner.Host, now time.Time) {
 	}
 }
 
-func cutOlderWeeks(load *longterm.Load, last *planner.Profile, now time.Time) *longterm.OlderWeeks {
-	return load.CutOlderWeeks(now, fillSeries(last.Demand()[units.CPU]).History)
-}
+func findLastWeek(p *planner.Profile) []float32 { return fillSeries(p.Demand()[units.CPU]).History }
 
 // expectCPU returns the peaks of all guests together in the coming week. It is zero if no host knows an older week.
 func (c *Cluster) expectCPU() longterm.Expected {
@@ -91,7 +86,7 @@ func (c *Cluster) InWeek(week int) *Cluster {
 		}
 
 		demand := *profile.Demand()
-		demand[units.CPU].History = cutOlderWeeks(load, profile, c.now).ListSteps(week, risk.HistorySteps, c.now)
+		demand[units.CPU].History = load.CutOlderWeeks(c.now, findLastWeek(profile)).ListSteps(week, risk.HistorySteps, c.now)
 
 		return planner.NewProfile(c.now, demand)
 	}
@@ -130,14 +125,14 @@ func (u *unit) findOlderWeeks(now time.Time) *longterm.OlderWeeks {
 	}
 
 	if u.from == nil {
-		return new(longterm.Load).CutOlderWeeks(now, u.demand[units.CPU].History)
+		return longterm.RepeatWeek(now, u.demand[units.CPU].History)
 	}
 
 	u.older = &longterm.OlderWeeks{}
 
 	for _, n := range u.needs {
 		if n.Profile != nil {
-			u.older.Add(cutOlderWeeks(n.OlderLoad, n.Profile, now), float32(u.from.scale))
+			u.older.Add(n.OlderLoad.CutOlderWeeks(now, findLastWeek(n.Profile)), float32(u.from.scale))
 		}
 	}
 

@@ -19,6 +19,8 @@ const (
 	// repairBeam placements are extended at each depth, and repairAttempts are judged in all.
 	repairBeam     = 4
 	repairAttempts = 800
+	// QuickRepairAttempts suit a search that is one of many for an answer.
+	QuickRepairAttempts = 60
 	// In one step, repairHosts may send VMs, each of repairUnits sizes, and each to repairHosts and the absent host.
 	repairHosts = 3
 	repairUnits = 6
@@ -35,6 +37,8 @@ type RepairLimits struct {
 	// MayMove may be nil. A VM that a drain would leave behind never moves.
 	MayMove func(vm planner.VMID, from, to planner.HostID) bool
 	IsLate  func() bool
+	// Attempts is how many placements are judged at most; 0: as many as for a remedy.
+	Attempts int
 	// NoteCutOff is called if the search stops at a limit, so that a repair may exist although none was found. It may be nil.
 	NoteCutOff func()
 }
@@ -163,7 +167,7 @@ func (s *repairSearch) findRelocations(c *Cluster) []Relocation {
 		}
 	}
 
-	isCutOff := len(beam) > 0 || s.attempts > repairAttempts || s.IsLate()
+	isCutOff := len(beam) > 0 || s.attempts > cmp.Or(s.Attempts, repairAttempts) || s.IsLate()
 	if isCutOff && len(start.failed) > 0 {
 		s.noteCutOff()
 	}
@@ -174,7 +178,7 @@ func (s *repairSearch) findRelocations(c *Cluster) []Relocation {
 func (s *repairSearch) extendBeam(beam []*placement) (next []*placement, solved *placement) {
 	for _, before := range beam {
 		for _, r := range s.listRelocations(before) {
-			if s.attempts++; s.attempts > repairAttempts || s.IsLate() {
+			if s.attempts++; s.attempts > cmp.Or(s.Attempts, repairAttempts) || s.IsLate() {
 				return nil, nil
 			}
 			after := s.tryRelocation(before, r)

@@ -2,6 +2,7 @@ package packing
 
 import (
 	"slices"
+	"time"
 
 	"headroom/internal/units"
 	"headroom/planner"
@@ -29,6 +30,17 @@ func (s *HostReport) ListReservations() (names []string) {
 func (s *HostReport) sumReserved() (sum planner.MiB) {
 	for _, o := range s.Holds {
 		if o.staysOnHost() && o.Need.HugePageKiB == 0 {
+			sum += o.Need.Memory
+		}
+	}
+
+	return sum
+}
+
+// SumReservedLater returns the part of that memory whose reservations have not begun.
+func (s *HostReport) SumReservedLater(now time.Time) (sum planner.MiB) {
+	for _, o := range s.Holds {
+		if o.staysOnHost() && o.Need.HugePageKiB == 0 && !o.isNear(now) {
 			sum += o.Need.Memory
 		}
 	}

@@ -23,9 +23,15 @@ type Scenario struct {
 	// VMs more are started, with the size, the demand and the host rules of VMLike.
 	VMs    int
 	VMLike planner.VMID
-	// CPUGrowth raises the demand of each VM by a share. MoreMemory is allocated to further VMs of the median size.
+	// CPUGrowth raises the demand of each VM by a share. MoreMemory is allocated to further VMs of the median size,
+	// or smaller ones if a host has no room for many of these.
 	CPUGrowth  float64
 	MoreMemory planner.MiB
+}
+
+// IsZero reports whether it changes nothing.
+func (s Scenario) IsZero() bool {
+	return len(s.Without)+s.Hosts+s.VMs == 0 && s.CPUGrowth == 0 && s.MoreMemory == 0
 }
 
 // Changed is a cluster after a Scenario.
@@ -170,7 +176,9 @@ func (c *Cluster) newArrivals(s Scenario, models modelsOf) *host {
 	slices.Sort(sizes)
 	count := float64(maxFillers * len(c.hosts))
 	if len(sizes) > 0 {
-		count = min(count, math.Ceil(float64(s.MoreMemory/max(1, sizes[len(sizes)/2]))))
+		largest := slices.MaxFunc(c.hosts, func(a, b *host) int { return cmp.Compare(a.Memory, b.Memory) })
+		size := min(sizes[len(sizes)/2], largest.Memory/maxFillers)
+		count = min(count, math.Ceil(float64(s.MoreMemory/max(1, size))))
 	}
 	for k := 0; s.MoreMemory > 0 && k < int(count); k++ {
 		id := planner.VMID(fmt.Sprintf("growth %d of %d", k, c.changes))

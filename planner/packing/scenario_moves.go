@@ -8,9 +8,6 @@ import (
 
 // A what-if moves VMs before it checks anything. This file keeps that out of its verdict, and tells the operator of it.
 
-// settleAttempts limits the search for better places of the VMs that a scenario has to place anyway.
-const settleAttempts = 60
-
 // indexHomes returns the host of each VM.
 func (c *Cluster) indexHomes() map[planner.VMID]*HostReport {
 	homes := map[planner.VMID]*HostReport{}
@@ -26,24 +23,51 @@ func (c *Cluster) indexHomes() map[planner.VMID]*HostReport {
 
 // Settle returns the result of a scenario with N+1, if that only takes other places for the VMs which it has added,
 // or whose hosts it has removed. before is the cluster without the scenario.
-func (c Changed) Settle(before *Cluster, isLate func() bool) (_ Changed, hasFailover bool) {
-	if c.ToleratesEachFailure() {
-		return c, true
+func (c Changed) Settle(before *Cluster, isLate func() bool) Changed {
+	if !c.hasNewcomers(before) || c.ToleratesEachFailure() {
+		return c
 	}
 
-	homes, attempts := before.indexHomes(), 0
+	settled, _ := c.moveNewcomers(before, isLate)
 
-	hasNoHome := func(vm planner.VMID) bool { return homes[vm] == nil || c.findHost(homes[vm].ID) == nil }
-	if !slices.ContainsFunc(c.hosts, func(h *host) bool { return h.hasVM(hasNoHome) }) {
+	return settled
+}
+
+// ToleratesOnceSettled is ToleratesEachFailure for the result of Settle.
+func (c Changed) ToleratesOnceSettled(before *Cluster, isLate func() bool) bool {
+	if c.ToleratesEachFailure() {
+		return true
+	}
+
+	_, hasFailover := c.moveNewcomers(before, isLate)
+
+	return hasFailover
+}
+
+// findNewcomers returns a test for the VMs that a scenario has added, or whose hosts it has removed.
+func (c Changed) findNewcomers(before *Cluster) func(planner.VMID) bool {
+	homes := before.indexHomes()
+
+	return func(vm planner.VMID) bool { return homes[vm] == nil || c.findHost(homes[vm].ID) == nil }
+}
+
+func (c Changed) hasNewcomers(before *Cluster) bool {
+	isNewcomer := c.findNewcomers(before)
+
+	return slices.ContainsFunc(c.hosts, func(h *host) bool { return h.hasVM(isNewcomer) })
+}
+
+// moveNewcomers returns the cluster unchanged if it finds no places that give it N+1.
+func (c Changed) moveNewcomers(before *Cluster, isLate func() bool) (_ Changed, hasFailover bool) {
+	if !c.hasNewcomers(before) {
 		return c, false
 	}
 
+	isNewcomer := c.findNewcomers(before)
 	_, relocations := c.RepairFailover(RepairLimits{
-		MayMove: func(vm planner.VMID, _, _ planner.HostID) bool { return hasNoHome(vm) },
-		IsLate: func() bool {
-			attempts++
-			return attempts > settleAttempts || isLate()
-		},
+		MayMove:  func(vm planner.VMID, _, _ planner.HostID) bool { return isNewcomer(vm) },
+		Attempts: QuickRepairAttempts,
+		IsLate:   isLate,
 	})
 
 	settled := c

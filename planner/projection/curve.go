@@ -48,6 +48,8 @@ type Curve struct {
 	Day []Estimate
 	// Week has the history of the present guests, up to the last complete step. It may be shorter than a week.
 	Week []float32
+	// UsualWeek is Week with at least the usual load of each hour; nil: no older weeks are known.
+	UsualWeek []float32
 
 	// isUsual is true if Day is derived from Week.
 	isUsual bool
@@ -55,7 +57,7 @@ type Curve struct {
 
 func (c *Curve) findWeekEnd() time.Time { return c.At.Truncate(WeekStep) }
 
-// FindForecastEnd returns from when EstimateAt only repeats the last week.
+// FindForecastEnd returns from when EstimateAt only repeats a week.
 func (c *Curve) FindForecastEnd() time.Time {
 	if len(c.Day) == 0 {
 		return c.At.Add(c.Horizon)
@@ -64,12 +66,21 @@ func (c *Curve) FindForecastEnd() time.Time {
 }
 
 // HistoryAt returns NaN for a time outside Week.
-func (c *Curve) HistoryAt(at time.Time) float64 {
+func (c *Curve) HistoryAt(at time.Time) float64 { return c.readWeek(c.Week, at) }
+
+func (c *Curve) findRepeatedWeek() []float32 {
+	if c.UsualWeek != nil {
+		return c.UsualWeek
+	}
+	return c.Week
+}
+
+func (c *Curve) readWeek(steps []float32, at time.Time) float64 {
 	stepsAgo := int(c.findWeekEnd().Sub(at.Truncate(WeekStep)) / WeekStep)
-	if stepsAgo < 1 || stepsAgo > len(c.Week) {
+	if stepsAgo < 1 || stepsAgo > len(steps) {
 		return math.NaN()
 	}
-	return float64(c.Week[len(c.Week)-stepsAgo])
+	return float64(steps[len(steps)-stepsAgo])
 }
 
 // EstimateAt returns the load at a time from now on. Both values may be NaN, and High is NaN for a repeated week.
@@ -87,7 +98,7 @@ func (c *Curve) EstimateAt(at time.Time) Estimate {
 		offset := left * (c.Near.Expected - c.dayAt(c.At.Add(c.Horizon)).Expected)
 		return Estimate{max(0, e.Expected+offset), max(0, e.High+offset)}
 	}
-	return Estimate{c.HistoryAt(at.Add(-week)), math.NaN()}
+	return Estimate{c.readWeek(c.findRepeatedWeek(), at.Add(-week)), math.NaN()}
 }
 
 func (c *Curve) dayAt(at time.Time) Estimate { return c.Day[at.Sub(c.findWeekEnd())/DayStep] }
@@ -104,15 +115,21 @@ func (l Load) Without(part *Load) Load {
 			c.Day[step].Expected = max(0, c.Day[step].Expected-leaving.Day[step].Expected)
 		}
 
-		c.Week = slices.Clone(c.Week)
-		for ago := 1; ago <= min(len(c.Week), len(leaving.Week)); ago++ {
-			load := &c.Week[len(c.Week)-ago]
-			*load = max(0, *load-leaving.Week[len(leaving.Week)-ago])
-		}
+		c.Week = subtractWeek(c.Week, leaving.Week)
+		c.UsualWeek = subtractWeek(c.UsualWeek, leaving.findRepeatedWeek())
 
 		if c.isUsual {
 			c.ExpectUsualDay()
 		}
 	}
 	return l
+}
+
+func subtractWeek(whole, part []float32) []float32 {
+	rest := slices.Clone(whole)
+	for ago := 1; ago <= min(len(rest), len(part)); ago++ {
+		load := &rest[len(rest)-ago]
+		*load = max(0, *load-part[len(part)-ago])
+	}
+	return rest
 }

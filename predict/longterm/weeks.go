@@ -2,6 +2,7 @@ package longterm
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -34,24 +35,37 @@ func (l *Load) Covers(now time.Time) bool {
 	return l != nil && len(l.Levels) > 0 && l.First <= findOlderHour(now, 0, weekHours-1)
 }
 
+// KeepOlderWeeks returns the part of a load that CutOlderWeeks reads. The load must cover some of it.
+func (l *Load) KeepOlderWeeks(now time.Time) *Load {
+	end := min(len(l.Levels), findOlderHour(now, 0, weekHours)-l.First)
+	first := min(end, max(0, findOlderHour(now, OlderWeekCount-1, 0)-l.First))
+
+	return &Load{First: l.First + first, Levels: l.Levels[first:end], Peak: l.Peak, Usual: l.Usual}
+}
+
 // CutOlderWeeks returns those of a load, which may be nil. The hours that it lacks repeat the last week, whose equal
 // steps end at now.
 func (l *Load) CutOlderWeeks(now time.Time, lastWeek []float32) *OlderWeeks {
-	var weeks OlderWeeks
+	weeks := RepeatWeek(now, lastWeek)
+	for week, hour := range l.listOlderHours(now) {
+		weeks[week][hour] = float32(l.findCores(findOlderHour(now, week, hour)))
+	}
 
-	for hour := range weekHours {
-		repeated := findHourlyMean(lastWeek, hour, now)
+	return weeks
+}
 
-		for week := range weeks {
-			weeks[week][hour] = repeated
-
-			if at := findOlderHour(now, week, hour); l != nil && at >= l.First && at < l.First+len(l.Levels) {
-				weeks[week][hour] = float32(l.findCores(at))
+// listOlderHours yields the weeks and hours that a load, which may be nil, has.
+func (l *Load) listOlderHours(now time.Time) iter.Seq2[int, int] {
+	return func(yield func(week, hour int) bool) {
+		for week := 0; l != nil && week < OlderWeekCount; week++ {
+			offset := l.First - findOlderHour(now, week, 0)
+			for hour := max(0, offset); hour < min(weekHours, offset+len(l.Levels)); hour++ {
+				if !yield(week, hour) {
+					return
+				}
 			}
 		}
 	}
-
-	return &weeks
 }
 
 // findFirstStep returns how many of a week's steps the present hour has had.
@@ -59,20 +73,28 @@ func findFirstStep(now time.Time, steps int) int {
 	return int(now.Sub(now.Truncate(time.Hour)) * time.Duration(steps) / Week)
 }
 
-func findHourlyMean(week []float32, hour int, now time.Time) float32 {
-	perHour := len(week) / weekHours
+func listHourlyMeans(week []float32, now time.Time) (means [weekHours]float32) {
+	perHour, first := len(week)/weekHours, findFirstStep(now, len(week))
 	if perHour == 0 {
-		return 0
+		return means
 	}
 
-	var sum float32
-
-	first := hour*perHour - findFirstStep(now, len(week))
-	for step := first; step < first+perHour; step++ {
-		sum += week[(step+len(week))%len(week)]
+	for hour := range means {
+		steps := week[max(0, hour*perHour-first) : (hour+1)*perHour-first]
+		means[hour] = sumSteps(steps) / float32(perHour)
 	}
 
-	return sum / float32(perHour)
+	means[0] += sumSteps(week[len(week)-first:]) / float32(perHour) // the present hour has begun
+
+	return means
+}
+
+func sumSteps(steps []float32) (sum float32) {
+	for _, cores := range steps {
+		sum += cores
+	}
+
+	return sum
 }
 
 // Add adds a multiple of another demand.
@@ -82,6 +104,26 @@ func (w *OlderWeeks) Add(other *OlderWeeks, factor float32) {
 			w[week][hour] += factor * cores
 		}
 	}
+}
+
+// ReplaceGuest takes a sum in which a guest repeats its last week, and puts in the older weeks that its load has.
+func (w *OlderWeeks) ReplaceGuest(load *Load, now time.Time, lastWeek []float32) {
+	repeated := listHourlyMeans(lastWeek, now)
+	for week, hour := range load.listOlderHours(now) {
+		w[week][hour] += float32(load.findCores(findOlderHour(now, week, hour))) - repeated[hour]
+	}
+}
+
+// RepeatWeek returns older weeks that are like the last one, whose equal steps end at now.
+func RepeatWeek(now time.Time, lastWeek []float32) *OlderWeeks {
+	var weeks OlderWeeks
+
+	means := listHourlyMeans(lastWeek, now)
+	for week := range weeks {
+		weeks[week] = means
+	}
+
+	return &weeks
 }
 
 // ToLoad returns the weeks as they travel between hosts.

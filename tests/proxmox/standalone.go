@@ -24,6 +24,8 @@ type Standalone struct {
 	Replicated int
 	// HasOverload lets the VM "batch" slow the other guests of pve1 for two hours, two days ago.
 	HasOverload bool
+	// Seed chooses other guests.
+	Seed uint64
 }
 
 // Serve answers on a free port of 127.0.0.1 as pve1, and on the same port of the other nodes' loopback addresses. It
@@ -52,7 +54,7 @@ func (s Standalone) buildCluster() *Cluster {
 			isUnreachable: slices.Contains(s.Unreachable, name)}
 		c.offline[name] = slices.Contains(s.Offline, name)
 	}
-	random := rand.New(rand.NewPCG(1, 0))
+	random := rand.New(rand.NewPCG(1, s.Seed))
 	for i := range s.Guests {
 		g := drawStandaloneGuest(random, i)
 		g.node, g.process = c.nodes[i%s.Nodes], &process{pid: c.inventPID()}

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,4 +110,17 @@ func TestPlaceAndDrainRememberTheWeeksBeforeTheLast(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestChartRepeatsAUsualWeekAfterHolidays(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		startOffice(s, 2, [6]float64{0, 0, 1, 1, 1, 1})
+
+		cpu := Ask[api.Loads](s.Hosts[0], "GET /history/load?span=week&host=hv1", nil).Items[0].Curves[0]
+		later := cpu.Expected[len(cpu.Expected)/3:]
+
+		if !cpu.RepeatsUsualWeek || !slices.ContainsFunc(later, func(cores float64) bool { return cores > 18 }) {
+			t.Errorf("hv1 usually needs 20 cores, and its chart expects %v", later)
+		}
+	})
 }

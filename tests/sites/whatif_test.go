@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"headroom/agent/api"
 )
@@ -84,6 +85,25 @@ func TestNoPurchaseIsAdvisedWhileACordonedHostWouldDo(t *testing.T) {
 
 		if c := Ask[api.Capacity](s.Hosts[2], "GET /capacity", nil); !c.Fits {
 			t.Errorf("after the remedy: %s", c.Summary())
+		}
+	})
+}
+
+func TestLaterReservationIsShownFromItsStart(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		s.addEqualHosts(VMSpec{VCPUs: 2, GiB: 8, Cores: 1}, 1, 1)
+		s.WarmUp()
+
+		from := time.Now().AddDate(0, 0, 21)
+		request := api.ReserveRequest{Name: "sale", MemoryMiB: 32 << 10, From: &from, Until: from.Add(time.Hour)}
+		Ask[api.Reservation](s.Hosts[0], "POST /reservations", request)
+
+		c := Ask[api.Capacity](s.Hosts[0], "GET /capacity", nil)
+		memory, notes := c.Hosts[0].Memory, strings.Join(c.Notes, " ")
+
+		isLater := memory.AllocatedMiB == 8<<10 && memory.ReservedLaterMiB == 32<<10
+		if !isLater || !strings.Contains(notes, "sale (from "+from.UTC().Format(time.DateOnly)) {
+			t.Errorf("hv1 has %s. %s", memory.DescribeShares(), notes)
 		}
 	})
 }

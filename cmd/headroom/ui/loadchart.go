@@ -184,7 +184,7 @@ func (d *loadDrawer) addPeriods(c *loadChart) {
 		c.Imported = new(d.newBand(d.findPastStart(max(0, first)), until, "history of the present guests"))
 	}
 
-	repeats := d.newBand(d.curve.RepeatsFrom, d.axis.To, "repeats last week")
+	repeats := d.newBand(d.curve.RepeatsFrom, d.axis.To, "repeats "+nameRepeatedWeek(d.curve.RepeatsUsualWeek))
 	switch {
 	case d.curve.Present == nil:
 		c.Repeats = new(d.newBand(d.now, d.axis.To, "no forecast"))

@@ -67,10 +67,17 @@ func (d *loadDrawer) describeFuture(step int) string {
 
 	text := "forecast " + d.describeLoad(expected)
 	if d.isRepeated(d.findFutureStart(step)) {
-		text = "as last week " + d.describeLoad(expected)
+		text = "as " + nameRepeatedWeek(d.curve.RepeatsUsualWeek) + " " + d.describeLoad(expected)
 	} else if high > expected && d.format(high) != d.format(expected) {
 		text += ", up to " + d.format(high)
 	}
 
 	return joinReadings(text, d.describeKnown("after the plan ", d.curve.Planned.At(step)))
+}
+
+func nameRepeatedWeek(isUsual bool) string {
+	if isUsual {
+		return "a usual week"
+	}
+	return "last week"
 }

@@ -110,7 +110,7 @@ func drawStrip(loads *api.Loads, host *api.Load) *strip {
 	return s
 }
 
-// listRepeatedShortage returns the first overload beyond the forecasts, if the last week had one. The verdict tells of earlier ones.
+// listRepeatedShortage returns the first overload beyond the forecasts, if the repeated week has one. The verdict tells of earlier ones.
 func listRepeatedShortage(loads *api.Loads) []link {
 	var first scarcity
 	var host string
@@ -128,7 +128,7 @@ func listRepeatedShortage(loads *api.Loads) []link {
 		return nil
 	}
 
-	text := fmt.Sprintf("If the last week repeats, %s reaches its %s limit on %s.", host,
+	text := fmt.Sprintf("If recent weeks repeat, %s reaches its %s limit on %s.", host,
 		api.RunwayTrend{Resource: first.resource}.Name(), first.at.Local().Format("Mon 2 Jan"))
 	return []link{{text, linkToWeeks(host, first.resource)}}
 }

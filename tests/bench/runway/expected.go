@@ -22,6 +22,7 @@ type peakScores struct {
 	HolidayUnderestimates         float64 `json:"holiday_underestimates_percent"`
 	HolidayUnderestimatesLastWeek float64 `json:"holiday_underestimates_by_last_week_percent"`
 	NeedlessRisks                 float64 `json:"needless_risks_percent"`
+	NeedlessByLastWeek            float64 `json:"needless_verdicts_by_last_week_percent"`
 	NeedlessHighWeeks             float64 `json:"needless_high_weeks_percent"`
 	AddedNeedlessVerdicts         float64 `json:"added_needless_verdicts_percent"`
 	WithinHigh                    float64 `json:"within_high_percent"`
@@ -62,7 +63,7 @@ func (d hourlyDemand) expectFrom(hour int) longterm.Expected {
 	}
 
 	lastWeek := d.cores[hour-weekHours : hour]
-	sent := longterm.LearnLoad(samples, time.Hour, nil, now).CutOlderWeeks(now, lastWeek).ToLoad(now)
+	sent := longterm.LearnLoad(samples, time.Hour, nil, now).KeepOlderWeeks(now)
 
 	return sent.CutOlderWeeks(now, lastWeek).Expect(longterm.FindPeak(lastWeek), now, now, longterm.Week)
 }
@@ -82,7 +83,7 @@ func (d hourlyDemand) findLimitAround(hour int) float64 {
 
 // scorePeaks asks about the coming week at each midnight.
 func scorePeaks(regions []hourlyDemand) peakScores {
-	var holiday, holidayByLast, risks, highWeeks, verdicts, within share
+	var holiday, holidayByLast, risks, byLast, highWeeks, verdicts, within share
 
 	for _, d := range regions {
 		for hour := int(longterm.ExpectedWindow.Hours()); hour+weekHours <= len(d.cores); hour += 24 {
@@ -95,7 +96,8 @@ func scorePeaks(regions []hourlyDemand) peakScores {
 
 			fits, saysFits := came <= limit, expected.Last <= limit
 
-			risks.addCase(fits && expected.Usual > limit)
+			byLast.addCase(fits && !saysFits)
+			risks.addCase(fits && saysFits && expected.Usual > limit)
 			highWeeks.addCase(fits && expected.Usual <= limit && expected.High > limit)
 			verdicts.addCase(fits && saysFits && expected.IsQuiet() && expected.Usual > limit)
 			within.addCase(came <= expected.High)
@@ -106,6 +108,7 @@ func scorePeaks(regions []hourlyDemand) peakScores {
 		HolidayUnderestimates:         holiday.toPercent(),
 		HolidayUnderestimatesLastWeek: holidayByLast.toPercent(),
 		NeedlessRisks:                 risks.toPercent(),
+		NeedlessByLastWeek:            byLast.toPercent(),
 		NeedlessHighWeeks:             highWeeks.toPercent(),
 		AddedNeedlessVerdicts:         verdicts.toPercent(),
 		WithinHigh:                    within.toPercent(),

@@ -78,7 +78,8 @@ func showExpectations(r *runner.Run, f figures, seed uint64) {
 
 	addRow("in the first week of January, the peak exceeds the usual one by a tenth", f.HolidayUnderestimates)
 	addRow("the same for last week's peak", f.HolidayUnderestimatesLastWeek)
-	addRow("the usual peak is a needless risk", f.NeedlessRisks)
+	addRow("last week's peak makes the verdict fail needlessly", f.NeedlessByLastWeek)
+	addRow("last week fits, and the usual peak is a needless risk", f.NeedlessRisks)
 	addRow("the high week is named needlessly", f.NeedlessHighWeeks)
 	addRow("a quiet week makes the verdict fail needlessly", f.AddedNeedlessVerdicts)
 	addRow("the peak stays within the high one", f.WithinHigh)

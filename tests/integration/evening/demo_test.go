@@ -29,8 +29,8 @@ func TestTasksOnTheDemo(t *testing.T) {
 		v.click("#forecast a", "a week")
 		v.see("#forecast", "Network demand and forecast")
 		v.readChart("PageDown", `forecast [\d.]+ .B/s \(\d+ %\)`)
-		v.readChart("PageDown", "forecast|as last week")
-		v.readChart("PageDown", "as last week")
+		v.readChart("PageDown", "forecast|as (last|a usual) week")
+		v.readChart("PageDown", "as (last|a usual) week")
 	})
 	v.runTask("what has headroom done", func(v *visitor) {
 		v.click("header a", "Migrations")

@@ -52,8 +52,8 @@ func readAssessment(v *visitor, name, vmid, other string) {
 		v.see("#incidents", name+" was slow|No incident slowed "+name+"|no pressure figures")
 	})
 	v.runTask("tomorrow", func(v *visitor) {
-		v.see("#forecast", "repeats last week")
-		v.readChart("PageDown", `as last week [\d.]+ cores`)
+		v.see("#forecast", "repeats a usual week")
+		v.readChart("PageDown", `as a usual week [\d.]+ cores`)
 	})
 	v.runTask("what would headroom do", func(v *visitor) {
 		v.click("header a", "Plan")
