@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"headroom/agent/api"
@@ -53,17 +54,23 @@ func assessCluster(
 		if err != nil {
 			return api.AssessResult{}, fmt.Errorf("assess %s: %w", h.Name, err)
 		}
-		agents = append(agents, a.serveRecording(ctx, h, recorded.Year))
+		agents = append(agents, a.serveRecording(h, recorded.Year))
 		watchers = append(watchers, a.failures)
 	}
 
+	var publishing sync.WaitGroup
+	for _, a := range agents {
+		publishing.Go(func() { a.PublishView(ctx) })
+	}
+
+	publishing.Wait()
 	watchers[0].Check(ctx) // that agent gathers the answers
 
 	return server.Assess(ctx, r, recorded, agents)
 }
 
-// serveRecording takes the place of Run.
-func (a *Agent) serveRecording(ctx context.Context, h *recording.Host, year trend.Year) server.RecordedAgent {
+// serveRecording takes the place of Run. The caller publishes the first view.
+func (a *Agent) serveRecording(h *recording.Host, year trend.Year) server.RecordedAgent {
 	for at, pools := range h.ReplayPools(time.Now()) {
 		a.storage.Observe(at, pools)
 	}
@@ -75,15 +82,12 @@ func (a *Agent) serveRecording(ctx context.Context, h *recording.Host, year tren
 	a.analysis.Queries.NoteYear(year)
 	a.analysis.Habits.LearnRecording(h, time.Now())
 
-	publishView := func(ctx context.Context) { a.loop.PublishRecording(ctx, a.poller, h) }
-	publishView(ctx)
-
 	return server.RecordedAgent{
 		Source:      a.source,
 		Services:    a.Services(),
 		Placer:      a.capacity.Placer,
 		Recorded:    h,
-		PublishView: publishView,
+		PublishView: func(ctx context.Context) { a.loop.PublishRecording(ctx, a.poller, h) },
 		Published:   a.state.Published,
 	}
 }

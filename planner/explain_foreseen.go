@@ -6,6 +6,8 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"headroom/internal/names"
+	"headroom/internal/units"
 	"headroom/planner/risk"
 )
 
@@ -55,6 +57,7 @@ func (s *resourceLoads) earliestContention() time.Duration {
 func (h *Host) reconcileOutlook(forecast Outlook, horizon time.Duration) (out Outlook) {
 	const medianProbability = 0.5
 	var anyTime time.Time // only the scenarios of the past depend on it
+	h = h.withoutWeeks()
 	host := h.stayingRiskHost(anyTime, h.listScenarios(anyTime))
 	for b := range host.Bounds() {
 		present, near := b.LoadAt(&host.Demand, risk.Present), b.LoadAt(&host.Demand, risk.Near)
@@ -74,4 +77,19 @@ func (h *Host) reconcileOutlook(forecast Outlook, horizon time.Duration) (out Ou
 		}
 	}
 	return out
+}
+
+// withoutWeeks returns the host with only as much history as the near scenarios need. Summing weeks is most of the work.
+func (h *Host) withoutWeeks() *Host {
+	short := *h
+	short.VMs, short.sums = slices.Clone(h.VMs), nil
+
+	for i := range short.VMs {
+		for r := range units.Resources {
+			seen := short.VMs[i].Observed.ofResource(r)
+			seen.Past, seen.summary = names.Last(seen.Past, leastHistory), nil
+		}
+	}
+
+	return &short
 }

@@ -148,14 +148,22 @@ func (w *profileWriter) writeObserved(o *Observed, now time.Time, ofProfile []fl
 		return
 	}
 
-	isInProfile := slices.Equal(week, names.Last(ofProfile, len(week)))
+	shared := findSharedSteps(ofProfile, len(week), countUnknownSteps(now, o.PastUntil))
+	isInProfile := slices.Equal(names.Last(week, len(shared)), shared)
 
 	w.writeNumber(uint64(now.Sub(o.PastUntil)))
 	w.writeFlag(isInProfile)
 
-	if !isInProfile {
-		w.writeSeries(week)
+	if isInProfile {
+		week = week[:len(week)-len(shared)]
 	}
+
+	w.writeSeries(week)
+}
+
+// findSharedSteps returns what a profile has of a past of some steps. It ends with unknown ones, which displace the oldest.
+func findSharedSteps(ofProfile []float32, steps, unknown int) []float32 {
+	return names.Last(ofProfile[:max(0, len(ofProfile)-unknown)], steps)
 }
 
 func (r *profileReader) readObserved(now time.Time, ofProfile []float32) (o Observed) {
@@ -171,13 +179,24 @@ func (r *profileReader) readObserved(now time.Time, ofProfile []float32) (o Obse
 	}
 
 	o.PastUntil = now.Add(-time.Duration(r.readNumber()))
-	o.Past = names.Last(ofProfile, steps)
+	isInProfile := r.readFlag()
+	o.Past = r.readSeries(steps)
 
-	if isInProfile := r.readFlag(); !isInProfile {
-		o.Past = r.readSeries(steps)
+	if isInProfile {
+		shared := findSharedSteps(ofProfile, steps-len(o.Past), countUnknownSteps(now, o.PastUntil))
+		o.Past = joinSteps(o.Past, shared)
 	}
 
 	return o
+}
+
+// joinSteps copies nothing if there are no older steps.
+func joinSteps(older, newer []float32) []float32 {
+	if len(older) == 0 {
+		return newer
+	}
+
+	return append(older, newer...)
 }
 
 // writeSeries rounds as a profile does. It writes the change from each value to the next, which is mostly one byte.

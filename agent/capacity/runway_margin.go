@@ -71,7 +71,7 @@ func confirmMargin(margin api.GrowthMargin, cluster packing.Changed, isLate func
 			return share
 		}
 
-		return findShareBelow(share, suffices)
+		return findShareJustBelow(share, suffices)
 	}
 
 	margin.CPU = confirm(margin.CPU, func(share float64) packing.Scenario { return packing.Scenario{CPUGrowth: share} })
@@ -104,4 +104,14 @@ func findShareBelow(fails float64, suffices func(share float64) bool) (fits floa
 		}
 	}
 	return fits
+}
+
+// findShareJustBelow is findShareBelow for a result that is probably near the share that fails. It is as exact.
+func findShareJustBelow(fails float64, suffices func(share float64) bool) float64 {
+	const parts = 1 << searchSteps
+
+	toShare := func(less int) float64 { return fails * float64(parts-less) / parts }
+	less := findFewest(parts-1, func(less int) bool { return suffices(toShare(less)) })
+
+	return toShare(less)
 }
