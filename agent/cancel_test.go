@@ -80,8 +80,8 @@ func TestCancellationWaitsForTheManagersCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.runFor(2 * time.Second)
-		if host := f.hosts[0].agent.state.Current().Host; len(host.Outgoing) > 0 || host.VMs[0].Blockers.Summarize().Busy == "" {
-			t.Errorf("want a free host with a busy VM, got %v and %q", host.Outgoing, host.VMs[0].Blockers.Summarize().Busy)
+		if host := f.hosts[0].agent.state.Current().Host; len(host.Outgoing) > 0 || host.VMs[0].Blockers.KeepBusy().FormatFirst() == "" {
+			t.Errorf("want a free host with a busy VM, got %v and %q", host.Outgoing, host.VMs[0].Blockers.KeepBusy().FormatFirst())
 		}
 		m.change(func() {
 			if m.cancels > 0 {

@@ -193,8 +193,8 @@ func TestEvacuatedVMIsNotHeld(t *testing.T) {
 		m.change(func() { m.info["h1"] = platform.HostInfo{Maintenance: "maintenance mode"} })
 		m.move(web, 1, "h0")
 		f.runFor(time.Minute)
-		if vm := findVM(f.hosts[0].agent.state.Current().Host.VMs, web); vm.Blockers.Summarize().Busy != "" {
-			t.Errorf("it waits for %s", vm.Blockers.Summarize().Busy)
+		if vm := findVM(f.hosts[0].agent.state.Current().Host.VMs, web); vm.Blockers.KeepBusy().FormatFirst() != "" {
+			t.Errorf("it waits for %s", vm.Blockers.KeepBusy().FormatFirst())
 		}
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"headroom/agent/managed"
 	"headroom/agent/platform"
 	"headroom/agent/simulated"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -386,8 +387,8 @@ func TestManagedVMThatIsMovedBackIsLeftAlone(t *testing.T) {
 			f.hosts[0].agent.state.Current().Host.VMs,
 			first.VM,
 		); len(vm.History.Migrations) != 2 ||
-			!strings.Contains(vm.Blockers.Summarize().Held, "was moved back") {
-			t.Errorf("its moves are %v, and it waits for %q", vm.History.Migrations, vm.Blockers.Summarize().Held)
+			!strings.Contains(vm.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst(), "was moved back") {
+			t.Errorf("its moves are %v, and it waits for %q", vm.History.Migrations, vm.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst())
 		}
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"headroom/internal/blocker"
 )
 
 // A drain follows a plan, which package packing makes for all VMs together. This file has what that package and
@@ -24,16 +26,12 @@ type DrainStep struct {
 // DrainOrder is what a host knows of its drain. It counts only while Host.Draining is set.
 type DrainOrder struct {
 	// Forced lets the VMs fill their destinations, and suspends their anti-affinity until they return.
-	Forced    bool `json:"forced,omitempty"`
-	WithDisks bool `json:"with_disks,omitempty"`
+	Forced bool `json:"forced,omitempty"`
+	blocker.Permissions
 	// Lasts is how long the VMs are expected to be away from now on.
 	Lasts time.Duration `json:"lasts_ns,omitempty"`
-	// Overcommit is the consent to OvercommitAnywhere.
-	Overcommit bool `json:"overcommit,omitempty"`
-	// Offline lets shut-off guests leave, and RestartContainers running containers. Guests are the shut-off ones that are left.
-	Offline           bool `json:"offline,omitempty"`
-	RestartContainers bool `json:"restart_containers,omitempty"`
-	Guests            []VM `json:"-"`
+	// Guests are the shut-off ones that are left.
+	Guests []VM `json:"-"`
 	// Limits apply to each live migration.
 	Limits CopyLimits `json:"limits,omitzero"`
 	// RequestedAt is the time of the operator's latest command. Failures and cancellations before it hold no VM back.
@@ -119,12 +117,9 @@ type Home struct {
 	// Since is when the VM has left it; zero: it leaves now.
 	Since time.Time `json:"since,omitzero"`
 	// These options are those of the drains that have moved it. They apply to its return too.
-	Forced            bool       `json:"forced,omitempty"`
-	WithDisks         bool       `json:"with_disks,omitempty"`
-	Offline           bool       `json:"offline,omitempty"`
-	RestartContainers bool       `json:"restart_containers,omitempty"`
-	Overcommit        bool       `json:"overcommit,omitempty"`
-	Limits            CopyLimits `json:"limits,omitzero"`
+	Forced bool `json:"forced,omitempty"`
+	blocker.Permissions
+	Limits CopyLimits `json:"limits,omitzero"`
 	// MayStay is true if each of these drains has found that it need not return.
 	MayStay bool `json:"may_stay,omitempty"`
 	// IsClosed says that the host is still drained, or does not answer. The VM's present host sets it.
@@ -142,10 +137,7 @@ func (vm *VM) homeAfterMigration(src *Host) Home {
 		home.MayStay = (home.Host == "" || home.MayStay) && slices.ContainsFunc(src.Drain.Steps, letsStay)
 		home.Host = cmp.Or(home.Host, src.ID)
 		home.Forced = home.Forced || src.Drain.Forced
-		home.WithDisks = home.WithDisks || src.Drain.WithDisks
-		home.Overcommit = home.Overcommit || src.Drain.Overcommit
-		home.Offline = home.Offline || src.Drain.Offline
-		home.RestartContainers = home.RestartContainers || src.Drain.RestartContainers
+		home.Permissions = home.Join(src.Drain.Permissions)
 		home.Limits = cmp.Or(src.Drain.Limits, home.Limits)
 	}
 	return home

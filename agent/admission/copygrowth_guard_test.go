@@ -37,12 +37,12 @@ func TestOnlyACopyThatDoesNotFitWaits(t *testing.T) {
 		c.change(h, memory)
 
 		marked := new(CopyGuard).markWaiting(h, memory)
-		if (marked[0].Blockers.Summarize().Busy != "") != c.waits || marked[2].Blockers.Summarize().Busy != "" {
+		if (marked[0].Blockers.KeepBusy().FormatFirst() != "") != c.waits || marked[2].Blockers.KeepBusy().FormatFirst() != "" {
 			t.Errorf(
 				"%s: the shared VM waits for %q, and the private one for %q",
 				name,
-				marked[0].Blockers.Summarize().Busy,
-				marked[2].Blockers.Summarize().Busy,
+				marked[0].Blockers.KeepBusy().FormatFirst(),
+				marked[2].Blockers.KeepBusy().FormatFirst(),
 			)
 		}
 	}

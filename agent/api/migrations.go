@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"headroom/internal/blocker"
 )
 
 // Migration is one attempt to move a VM, running or ended.
@@ -62,16 +64,10 @@ type Migration struct {
 
 // MigrateRequest asks for a VM to be moved. If To is empty, the agent chooses the host.
 type MigrateRequest struct {
-	To        string `json:"to"`
-	WithDisks bool   `json:"with_disks,omitempty"` // also copy the local disks of the VM
+	To string `json:"to"`
+	blocker.Permissions
 	// DeleteSource deletes the old images as soon as their copies are confirmed.
 	DeleteSource bool `json:"delete_source,omitempty"`
-	// Overcommit lets the guest go to a host on which it only fits at measured use.
-	Overcommit bool `json:"overcommit,omitempty"`
-	// Offline permits the migration of a shut-off guest, and RestartContainers that of a running container.
-	// A running VM migrates live regardless.
-	Offline           bool `json:"offline,omitempty"`
-	RestartContainers bool `json:"restart_containers,omitempty"` // permit the migration of a running container with a restart
 	// AllowThrottling lets the hypervisor slow down a busy VM, and MaxDowntimeMS pause it for that long.
 	AllowThrottling bool    `json:"allow_throttling,omitempty"`
 	MaxDowntimeMS   float64 `json:"max_downtime_ms,omitempty"` // how long a busy VM may be paused, from 1 to 600000

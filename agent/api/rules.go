@@ -65,6 +65,8 @@ type CheckedRule struct {
 	Origin string `json:"origin,omitempty"`
 	// IsMissing is true if the rule is unmatched because no guest is defined with its name, on any host.
 	IsMissing bool `json:"missing,omitempty"`
+	// NamesAbsentGuest is true if the rule is unmatched because no running guest has its name.
+	NamesAbsentGuest bool `json:"-"`
 	// IsTooNew is true if an older agent would not migrate a VM with this rule. Note names its host.
 	IsTooNew bool `json:"too_new,omitempty"`
 }

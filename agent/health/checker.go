@@ -180,7 +180,8 @@ func (c *Checker) findBrokenRules(ctx context.Context) (found findings) {
 		case rule.IsMissing:
 			found.addAbout(RuleUnmatched, rule.VM, "VM "+rule.VMName+": "+warning)
 		case warning != "" && rule.State != api.RuleUnmatched:
-			found.addAbout(RuleBroken, rule.VM, "VM "+rule.VMName+": "+warning)
+			text := "VM " + rule.VMName + ": " + warning
+			found = append(found, Problem{Code: RuleBroken, Subject: rule.VM, Text: text, IsContradiction: rule.IsContradicted})
 		}
 	}
 

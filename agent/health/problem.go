@@ -40,6 +40,8 @@ type Problem struct {
 	IsPartOfIsolation bool `json:"part_of_isolation,omitempty"`
 	// Cause is set for an unreachable host, and chooses the remedy.
 	Cause api.FailureCause `json:"cause,omitempty"`
+	// IsContradiction is true for a rule that another rule of the same VM breaks.
+	IsContradiction bool `json:"contradiction,omitempty"`
 	// Witnesses are set for a problem between hosts.
 	Witnesses witnesses `json:"witnesses,omitzero"`
 	// IsUnknown marks a finding that continues the problem if it has begun, because its end could not be observed.
@@ -93,7 +95,7 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	if p.Code == VMTiedToHost && p.Subject == subjectUnmarked {
 		kind.remedy = api.UnmarkedRemedy
 	}
-	if p.Code == RuleBroken && strings.Contains(p.Text, " contradicts ") { // its subject is the VM
+	if p.IsContradiction {
 		kind.remedy = contradictionRemedy
 	}
 	if p.Code == HostUnreachable {

@@ -21,6 +21,7 @@ import (
 	"headroom/agent/driver/drivertest"
 	"headroom/agent/managed"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -154,9 +155,9 @@ func TestWhatKeepsAVMHereIsSaidWithItsRemedy(t *testing.T) {
 		if d := readFirst(
 			t,
 			m,
-		); !strings.Contains(drivertest.DescribeObjections(d)+d.Blockers.Summarize().LocalDisks, says) ||
+		); !strings.Contains(drivertest.DescribeObjections(d)+d.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), says) ||
 			says == "" && !d.IsMigratable() {
-			t.Errorf("%q %q, want %q", d.ExplainUnmovable(), d.Blockers.Summarize().LocalDisks, says)
+			t.Errorf("%q %q, want %q", d.ExplainUnmovable(), d.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), says)
 		}
 	}
 }
@@ -167,8 +168,8 @@ func TestFailoverFollowsTheHealingOfIncus(t *testing.T) {
 		in.Config["cluster.evacuate"] = how
 		m, _ := newFake(t, in)
 
-		if d := readFirst(t, m); d.IsMigratable() || d.Blockers.Summarize().CanFailOver != want {
-			t.Errorf("%s: stays for %q, can fail over: %v", how, d.ExplainUnmovable(), d.Blockers.Summarize().CanFailOver)
+		if d := readFirst(t, m); d.IsMigratable() || drivertest.OnlyFailsOver(d.Blockers) != want {
+			t.Errorf("%s: stays for %q, can fail over: %v", how, d.ExplainUnmovable(), drivertest.OnlyFailsOver(d.Blockers))
 		}
 	}
 }

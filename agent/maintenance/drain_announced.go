@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/agent/state"
+	"headroom/internal/blocker"
 	"headroom/planner"
 	"headroom/planner/packing"
 )
@@ -23,7 +24,9 @@ type previews struct {
 
 // previewOptions are the options of a drain that change its plan.
 type previewOptions struct {
-	force, overcommit, withDisks, offline, restartContainers, hasLimits, forSleep, noReturn bool
+	permissions blocker.Permissions
+
+	force, hasLimits, forSleep, noReturn bool
 }
 
 type preview struct {
@@ -33,8 +36,8 @@ type preview struct {
 
 func optionsOf(request state.Drain) previewOptions {
 	return previewOptions{
-		force: request.Force, withDisks: request.WithDisks, offline: request.Offline, restartContainers: request.RestartContainers,
-		hasLimits: request.Limits != planner.CopyLimits{}, forSleep: request.ForSleep, overcommit: request.Overcommit, noReturn: request.NoReturn,
+		force: request.Force, permissions: request.Permissions,
+		hasLimits: request.Limits != planner.CopyLimits{}, forSleep: request.ForSleep, noReturn: request.NoReturn,
 	}
 }
 

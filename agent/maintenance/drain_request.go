@@ -18,8 +18,8 @@ func NewDrainRequest(r api.DrainRequest, now time.Time) (state.Drain, error) {
 		return state.Drain{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	request := state.Drain{
-		At: now, OrderedAt: now, RequestedAt: now.UTC(), Reason: r.Reason, Force: r.Force, Limits: limits, Overcommit: r.Overcommit,
-		WithDisks: r.WithDisks, DeleteSource: r.DeleteSource, Offline: r.Offline, RestartContainers: r.RestartContainers, NoReturn: r.NoReturn,
+		At: now, OrderedAt: now, RequestedAt: now.UTC(), Reason: r.Reason, Force: r.Force, Limits: limits,
+		Permissions: r.Permissions, DeleteSource: r.DeleteSource, NoReturn: r.NoReturn,
 	}
 	if !(r.ForS >= 0 && r.ForS <= week.Seconds()) {
 		return request, errAbsence
@@ -37,25 +37,21 @@ func NewDrainRequest(r api.DrainRequest, now time.Time) (state.Drain, error) {
 // DescribeDrainRequest is the inverse of NewDrainRequest, for a drain that has begun.
 func DescribeDrainRequest(d state.Drain) api.DrainRequest {
 	return api.DrainRequest{
-		Reason:            d.Reason,
-		WithDisks:         d.WithDisks,
-		DeleteSource:      d.DeleteSource,
-		Offline:           d.Offline,
-		Overcommit:        d.Overcommit,
-		RestartContainers: d.RestartContainers,
-		AllowThrottling:   d.Limits.AllowThrottling,
-		MaxDowntimeMS:     float64(d.Limits.MaxDowntime) / float64(time.Millisecond),
-		Force:             d.Force,
-		NoReturn:          d.NoReturn,
-		ForS:              d.Lasts.Seconds(),
+		Reason:          d.Reason,
+		Permissions:     d.Permissions,
+		DeleteSource:    d.DeleteSource,
+		AllowThrottling: d.Limits.AllowThrottling,
+		MaxDowntimeMS:   float64(d.Limits.MaxDowntime) / float64(time.Millisecond),
+		Force:           d.Force,
+		NoReturn:        d.NoReturn,
+		ForS:            d.Lasts.Seconds(),
 	}
 }
 
 // newPlannerOptions returns the options of a drain as the planner needs them.
 func newPlannerOptions(request state.Drain) planner.DrainOrder {
 	return planner.DrainOrder{
-		Forced: request.Force, WithDisks: request.WithDisks, Limits: request.Limits, RequestedAt: request.RequestedAt,
-		Offline: request.Offline, RestartContainers: request.RestartContainers, Overcommit: request.Overcommit,
+		Forced: request.Force, Permissions: request.Permissions, Limits: request.Limits, RequestedAt: request.RequestedAt,
 		ForSleep: request.ForSleep, IsAutomatic: request.IsAutomatic,
 		Lasts: findAbsence(request),
 	}

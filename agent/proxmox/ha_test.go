@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"headroom/agent/driver/drivertest"
 	"headroom/agent/managed"
 )
 
@@ -36,8 +37,8 @@ func TestPreferredNodeDoesNotPreventFailover(t *testing.T) {
 				refused += claim.Place
 			}
 		}
-		if dom.IsMigratable() || dom.Blockers.Summarize().CanFailOver != c.canFailOver || refused != c.refused {
-			t.Errorf("%s: stays for %q, can fail over: %v, but not to %q", name, dom.ExplainUnmovable(), dom.Blockers.Summarize().CanFailOver, refused)
+		if dom.IsMigratable() || drivertest.OnlyFailsOver(dom.Blockers) != c.canFailOver || refused != c.refused {
+			t.Errorf("%s: stays for %q, can fail over: %v, but not to %q", name, dom.ExplainUnmovable(), drivertest.OnlyFailsOver(dom.Blockers), refused)
 		}
 	}
 }
@@ -117,8 +118,8 @@ func TestRuleOfHAHidesNoLiveBlocker(t *testing.T) {
 		api["ha"], api["rules"] = haStatus("a", "active"), nodeRule("a:2,b:1", 0)
 
 		dom := readFirst(t, newNode(t, api))
-		if !strings.Contains(dom.ExplainUnmovable(), want) || !dom.Blockers.Summarize().CanFailOver {
-			t.Errorf("%s: stays for %q, can fail over: %v", want, dom.ExplainUnmovable(), dom.Blockers.Summarize().CanFailOver)
+		if !strings.Contains(dom.ExplainUnmovable(), want) || !drivertest.OnlyFailsOver(dom.Blockers) {
+			t.Errorf("%s: stays for %q, can fail over: %v", want, dom.ExplainUnmovable(), drivertest.OnlyFailsOver(dom.Blockers))
 		}
 	}
 }

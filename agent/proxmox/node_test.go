@@ -140,7 +140,7 @@ func TestReplicatedDiskIsAtItsReplicas(t *testing.T) {
 		t.Errorf("%q, %v", api["order"], err)
 	}
 	api["migrate"] = `{"running":1,"local_disks":[` + disk + `,{"volid":"zfs:vm-100-disk-1","size":9,"replicate":0}]}`
-	if dom := readFirst(t, m); len(dom.CopiedDisks()) != 1 || !strings.Contains(dom.Blockers.Summarize().LocalDisks, "disk-1") {
+	if dom := readFirst(t, m); len(dom.CopiedDisks()) != 1 || !strings.Contains(dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), "disk-1") {
 		t.Errorf("with a disk that is not replicated: %+v", dom)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"headroom/agent/driver/drivertest"
 	"headroom/agent/managed"
 	"headroom/agent/platform"
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -55,7 +56,7 @@ func TestContainerVolumes(t *testing.T) {
 		for _, disk := range guest.Disks {
 			size += disk.Image.Size
 		}
-		got := fmt.Sprintf("copies %d MiB: %s%s%s;", size>>20, guest.Blockers.Summarize().LocalDisks, drivertest.DescribeObjections(guest), guest.NameJob())
+		got := fmt.Sprintf("copies %d MiB: %s%s%s;", size>>20, guest.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), drivertest.DescribeObjections(guest), guest.NameJob())
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", config, got, want)
 		}
@@ -120,7 +121,7 @@ func TestDoctorWarnsOfAStrayProcess(t *testing.T) {
 func TestStaleLockIsNothingToWaitFor(t *testing.T) {
 	m := newNode(t, answers{"qemu": `[{"vmid":100,"pid":7,"lock":"migrate"}]`})
 	m.noteStaleLock("100")
-	if dom := readFirst(t, m); dom.NameJob() != "" || !dom.Blockers.Summarize().CanFailOver || !strings.Contains(dom.ExplainUnmovable(), "qm unlock 100") {
+	if dom := readFirst(t, m); dom.NameJob() != "" || !drivertest.OnlyFailsOver(dom.Blockers) || !strings.Contains(dom.ExplainUnmovable(), "qm unlock 100") {
 		t.Errorf("%+v", dom)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headroom/internal/blocker"
 )
 
 func formatLog(lines ...string) string {
@@ -58,8 +60,8 @@ func TestGuestWaitsForABackupThatIsDueOrUnknown(t *testing.T) {
 		dueIn(30 * time.Second): {true, true},
 		`"malformed"`:           {false, true},
 	} {
-		if dom := readFirst(t, newNode(t, answers{"backup": jobs})); [2]bool{dom.Blockers.Summarize().Held != "", dom.NameJob() != ""} != want {
-			t.Errorf("%s: held by %q, waits for %q", jobs, dom.Blockers.Summarize().Held, dom.NameJob())
+		if dom := readFirst(t, newNode(t, answers{"backup": jobs})); [2]bool{dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst() != "", dom.NameJob() != ""} != want {
+			t.Errorf("%s: held by %q, waits for %q", jobs, dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst(), dom.NameJob())
 		}
 	}
 }
@@ -131,13 +133,13 @@ func TestReplicaCountsByItsLastSuccess(t *testing.T) {
 			"migrate": `{"running":1,"local_disks":[{"volid":"zfs:vm-100-disk-0","size":536870912000,"replicate":1}]}`}
 		dom := readFirst(t, newNode(t, api))
 		got := verdict{
-			isLocal:    strings.Contains(dom.Blockers.Summarize().LocalDisks, "job 100-0") && len(dom.CopiedDisks()) == 1,
-			failsOver:  dom.Blockers.Summarize().LocalDisks+dom.Blockers.Summarize().FailoverBlocker == "",
+			isLocal:    strings.Contains(dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), "job 100-0") && len(dom.CopiedDisks()) == 1,
+			failsOver:  dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst()+dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst() == "",
 			waits:      dom.NameJob() != "",
 			isReported: strings.Contains(listGaps(t, api, map[word]lastCoverage{}), "job 100-0"),
 		}
-		if got != want || (dom.Blockers.Summarize().Held == "") != want.failsOver {
-			t.Errorf("%s: %+v, want %+v; held by %q", status, got, want, dom.Blockers.Summarize().Held)
+		if got != want || (dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst() == "") != want.failsOver {
+			t.Errorf("%s: %+v, want %+v; held by %q", status, got, want, dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst())
 		}
 	}
 }
@@ -176,7 +178,7 @@ func TestReadOnlyTokenSeesLocalDisks(t *testing.T) {
 			"config":  `{"scsi0":"` + storage + `:vm-100-disk-0,size=32G","ide2":"none,media=cdrom"}`,
 			"storage": `[{"storage":"zfs","type":"zfspool"},{"storage":"nas","type":"nfs"}]`,
 		}}))
-		if got := dom.Blockers.Summarize().LocalDisks + dom.Blockers.Summarize().FailoverBlocker; !dom.IsMigratable() || !strings.Contains(got, want) ||
+		if got := dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst() + dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst(); !dom.IsMigratable() || !strings.Contains(got, want) ||
 			want == "" && got != "" {
 			t.Errorf("%s: %q, %q", storage, got, dom.ExplainUnmovable())
 		}

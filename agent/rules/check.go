@@ -90,6 +90,7 @@ func Check(hosts []Host, only string) []api.CheckedRule {
 				line.Rule = &r
 				line.Origin = vm.Origins[r.String()]
 				line.State, line.Note = c.checkRule(vm, r)
+				line.NamesAbsentGuest = line.State == api.RuleUnmatched && c.namesAbsentGuest(r)
 				isPreference := r.Level == rulekind.Should || r.Level == rulekind.ShouldNot
 				if line.State == api.RuleBroken && isPreference && vm.WhyStays != "" {
 					line.Note += "; not restored: " + vm.WhyStays
@@ -192,7 +193,10 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 	return api.RuleHolds, note
 }
 
-const noRunningVM = "no running VM has this name"
+func (c *cluster) namesAbsentGuest(r api.Rule) bool {
+	word := strings.ToLower(r.Value)
+	return rulekind.Find(r.Kind).Subject == rulekind.VMs && whyMisused(r) == "" && !isGroupName(word) && len(c.vms[word]) == 0
+}
 
 func (c *cluster) whyNoVM(word string, isGroup, isSelf bool) string {
 	unless := ""
@@ -205,5 +209,5 @@ func (c *cluster) whyNoVM(word string, isGroup, isSelf bool) string {
 	case isSelf:
 		return "it names the VM itself"
 	}
-	return noRunningVM + cmp.Or(unless, c.suggest(word, c.vmNames))
+	return "no running VM has this name" + cmp.Or(unless, c.suggest(word, c.vmNames))
 }

@@ -18,7 +18,7 @@ type Roster struct {
 
 // NeedsRoster reports whether a rule gives the name of a guest that does not run.
 func NeedsRoster(r api.CheckedRule) bool {
-	if r.State != api.RuleUnmatched || !strings.HasPrefix(r.Note, noRunningVM) {
+	if !r.NamesAbsentGuest {
 		return false
 	}
 

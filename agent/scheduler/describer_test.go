@@ -75,8 +75,8 @@ func TestArrivalIsNotedFirst(t *testing.T) {
 		dom := platform.Domain{Metadata: c.meta}
 		dom.AddBlocker(blocker.New(blocker.Job, c.job))
 		vm := newDescriber(t).describeVM(&vms.VM{Domain: dom})
-		if vm.Blockers.Summarize().Busy != c.busy {
-			t.Errorf("%s: waits for %q, want %q", c.name, vm.Blockers.Summarize().Busy, c.busy)
+		if vm.Blockers.KeepBusy().FormatFirst() != c.busy {
+			t.Errorf("%s: waits for %q, want %q", c.name, vm.Blockers.KeepBusy().FormatFirst(), c.busy)
 		}
 	}
 }
@@ -90,9 +90,9 @@ func TestUnconfirmedMigrationKeepsTheVM(t *testing.T) {
 		map[planner.VMID]planner.HostID{"web": "b"},
 		func(planner.HostID) string { return "h1" },
 	)
-	if !strings.Contains(after[0].Blockers.Summarize().Busy, "h1 has to confirm") ||
-		after[1].Blockers.Summarize().Busy != "" ||
-		before[0].Blockers.Summarize().Busy != "" {
+	if !strings.Contains(after[0].Blockers.KeepBusy().FormatFirst(), "h1 has to confirm") ||
+		after[1].Blockers.KeepBusy().FormatFirst() != "" ||
+		before[0].Blockers.KeepBusy().FormatFirst() != "" {
 		t.Errorf("%+v became %+v", before, after)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/internal/blocker"
 	"headroom/planner"
 )
 
@@ -30,17 +31,11 @@ type Journal interface {
 type Drain struct {
 	At     time.Time `json:"at"`
 	Reason string    `json:"reason,omitempty"`
-	// WithDisks lets VMs take along the disks that only this host has.
-	WithDisks bool `json:"with_disks,omitempty"`
+	blocker.Permissions
 	// DeleteSource deletes the old images as soon as their copies are confirmed.
 	DeleteSource bool `json:"delete_source,omitempty"`
 	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
-	// Overcommit is as in api.DrainRequest.
-	Overcommit bool `json:"overcommit,omitempty"`
-	// Offline moves shut-off guests too, and RestartContainers running containers.
-	Offline           bool `json:"offline,omitempty"`
-	RestartContainers bool `json:"restart_containers,omitempty"`
 	// NoReturn is as in api.DrainRequest.
 	NoReturn bool `json:"no_return,omitempty"`
 	// Limits apply to each live migration.

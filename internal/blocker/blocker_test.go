@@ -87,15 +87,11 @@ func TestBriefBlockerHidesNoOther(t *testing.T) {
 func TestMostImportantBlockerIsShown(t *testing.T) {
 	container := New(Container, "a container").WithRemedy("use the flag")
 	list := List{}.Add(New(Job, "a backup"), container)
-	want := Summary{IsGuarded: true, Unmovable: "a container: use the flag", CanFailOver: true, LacksRestartConsent: true, Busy: "a backup"}
-	if got := list.Summarize(); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+	if got := list.Describe(); !strings.Contains(got, "a container: use the flag") || list.PreventsFailover() {
+		t.Errorf("got %q", got)
 	}
 
 	list = list.Add(New(HARule, "a rule"), New(CannotMigrate, "a display"), New(TiedToHost, "a GPU"), New(TiedToHost, "a port"))
-	if got := list.Summarize(); got != (Summary{IsGuarded: true, Unmovable: "a GPU", Busy: "a backup"}) {
-		t.Errorf("got %+v", got)
-	}
 	if got := list.Describe(); got != "cannot be migrated: a GPU; waits until this ends: a backup" {
 		t.Errorf("got %q", got)
 	}
@@ -110,42 +106,6 @@ func TestAddLeavesOtherCopiesAlone(t *testing.T) {
 	}
 	if got := shared.Add(New(Job, "a backup"), New(Job, "")); len(got) != 1 {
 		t.Errorf("a repeated or an empty blocker was added: %v", got)
-	}
-}
-
-// A peer gets only the summary. It asks about the planner's causes and about failovers.
-func TestSummaryGivesAPeerTheSameVerdict(t *testing.T) {
-	for first := range codeTable {
-		for second := range codeTable {
-			list := List{}.Add(New(first, "one"), New(second, "two"))
-			received := new(list.Summarize()).Expand()
-
-			for _, cause := range []Cause{Drain, Return, Follow, Optional, Failover} {
-				if cause == Return && list.Has(Terraform) { // the guest's own host decides on its return
-					continue
-				}
-
-				request := Request{Cause: cause}
-				if (list.Filter(request) == nil) != (received.Filter(request) == nil) {
-					t.Errorf("cause %d: %v is received as %v", cause, list, received)
-				}
-			}
-		}
-	}
-}
-
-func TestExpandRecognizesWhatOnlyTheTextTells(t *testing.T) {
-	summary := Summary{IsGuarded: true, Busy: MonitorText, Held: BalancerText}
-	want := List{New(Monitor, MonitorText), New(Balancer, BalancerText)}
-
-	if got := summary.Expand(); !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-func TestEmptySummaryIsNoPermission(t *testing.T) {
-	if got := new(Summary).Expand(); !got.Has(NoGuard) {
-		t.Errorf("a peer that has said nothing about the guard gives %v", got)
 	}
 }
 

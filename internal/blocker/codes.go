@@ -34,7 +34,7 @@ const (
 // MonitorText is the text of a Monitor blocker.
 const MonitorText = "monitor command"
 
-// BalancerText is the text of a Balancer blocker, by which a peer recognises it.
+// BalancerText is the text of a Balancer blocker.
 const BalancerText = "HA's balancer decides where it runs"
 
 // class groups the blockers of which a message names only the first. Lists are sorted by it.

@@ -54,6 +54,11 @@ func (l List) Keep(matches func(Blocker) bool) (kept List) {
 	return kept
 }
 
+// KeepCodes returns the blockers with some codes.
+func (l List) KeepCodes(codes ...Code) List {
+	return l.Keep(func(b Blocker) bool { return slices.Contains(codes, b.Code) })
+}
+
 // Without returns the blockers that have none of some codes.
 func (l List) Without(codes ...Code) List {
 	return l.Keep(func(b Blocker) bool { return !slices.Contains(codes, b.Code) })

@@ -3,6 +3,7 @@ package drivertest
 import (
 	"headroom/agent/platform"
 	"headroom/agent/safety"
+	"headroom/internal/blocker"
 )
 
 // DescribeObjections returns the blocker and the findings of a guest: why an equal host would not take it by default.
@@ -14,4 +15,10 @@ func DescribeObjections(dom platform.Domain) string {
 		}
 	}
 	return text
+}
+
+// OnlyFailsOver reports whether a guest cannot migrate, although it could be restarted on another host.
+func OnlyFailsOver(blockers blocker.List) bool {
+	unmovable := blockers.KeepUnmovable()
+	return len(unmovable) > 0 && !unmovable.PreventsFailover()
 }

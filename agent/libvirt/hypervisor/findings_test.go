@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"headroom/agent/driver/drivertest"
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/internal/guestspec"
@@ -85,8 +86,8 @@ func TestLiveBlockersKeepOnlyARunningVM(t *testing.T) {
 		{devices: "<video><model type='virtio'><acceleration accel3d='yes'/></model></video>"}:                  "3D graphics",
 	} {
 		running, err := judgeDomain(parts.String())
-		if err != nil || !strings.Contains(running.ExplainUnmovable(), want) || !running.Blockers.Summarize().CanFailOver {
-			t.Errorf("%s: blocker %q, can fail over: %t, error %v", want, running.ExplainUnmovable(), running.Blockers.Summarize().CanFailOver, err)
+		if err != nil || !strings.Contains(running.ExplainUnmovable(), want) || !drivertest.OnlyFailsOver(running.Blockers) {
+			t.Errorf("%s: blocker %q, can fail over: %t, error %v", want, running.ExplainUnmovable(), drivertest.OnlyFailsOver(running.Blockers), err)
 		}
 		if checkTunnel(&running, testShared, parts.String()) == nil {
 			t.Errorf("%s passes the tunnel", want)

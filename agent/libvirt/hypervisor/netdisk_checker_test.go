@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/agent/ceph"
+	"headroom/agent/driver/drivertest"
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 )
@@ -99,7 +100,7 @@ func TestRepeatedChecksAreCheap(t *testing.T) {
 				}
 				time.Sleep(roundInterval)
 			}
-			if cluster.logins > maxLogins || dom.NameJob() != "" || dom.IsMigratable() == hangs || dom.Blockers.Summarize().CanFailOver != hangs {
+			if cluster.logins > maxLogins || dom.NameJob() != "" || dom.IsMigratable() == hangs || drivertest.OnlyFailsOver(dom.Blockers) != hangs {
 				t.Errorf("hangs: %v, %d logins, %+v", hangs, cluster.logins, dom)
 			}
 		})
