@@ -83,6 +83,7 @@ func (a *Agent) newSource(describer *scheduler.Describer) *server.Source {
 		Power:      a.power,
 		Health:     a.health,
 
+		SendSummary:      a.notifier.EnqueueSummary,
 		View:             a.state.Current,
 		Guard:            a.driver.Guard,
 		StartMigration:   a.migrator.StartForOperator,

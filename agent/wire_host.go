@@ -122,21 +122,22 @@ func (a *Agent) openHealth() (_ *health.Checker, err error) {
 	checker := health.NewChecker(damage)
 
 	a.health, err = health.Open(health.Options{
-		ID:                o.ID,
-		Name:              o.Name,
-		Interval:          interval,
-		Mesh:              o.Mesh,
-		Hosts:             a.hosts,
-		Journal:           o.Journal,
-		Logger:            o.Logger,
-		Publish:           a.events.Publish,
-		Notify:            a.notifier.Enqueue,
-		FindProblems:      checker.FindProblems,
-		FindDamage:        damage.FindProblems,
-		DescribeHost:      checker.DescribeHost,
-		ListSleepingHosts: func() []api.Sleeper { return a.power.Power().Sleepers },
-		LacksData:         func() bool { return !a.state.Published().Host.Complete },
-		IsRolling:         func() bool { return a.source.IsRolling() },
+		ID:                 o.ID,
+		Name:               o.Name,
+		Interval:           interval,
+		Mesh:               o.Mesh,
+		Hosts:              a.hosts,
+		Journal:            o.Journal,
+		Logger:             o.Logger,
+		Publish:            a.events.Publish,
+		Notify:             a.notifier.Enqueue,
+		AcknowledgeLeftOff: func() { a.failures.AcknowledgeLeftOff() },
+		FindProblems:       checker.FindProblems,
+		FindDamage:         damage.FindProblems,
+		DescribeHost:       checker.DescribeHost,
+		ListSleepingHosts:  func() []api.Sleeper { return a.power.Power().Sleepers },
+		LacksData:          func() bool { return !a.state.Published().Host.Complete },
+		IsRolling:          func() bool { return a.source.IsRolling() },
 	})
 	if err != nil {
 		return nil, err

@@ -54,7 +54,7 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 	report := &maintenance.ReportBuilder{
 		Policy:          a.state.Policy,
 		DescribePower:   func() *packing.Power { return a.power.DescribeForReport() },
-		DescribeMachine: func() packing.Machine { return a.state.Published().DescribeMachine() },
+		DescribeMachine: a.state.DescribeMachine,
 		AddIdentities:   func(r *packing.HostReport) { a.failures.CompleteReport(r) },
 	}
 
@@ -94,7 +94,10 @@ func (a *Agent) openCapacityAndMaintenance(self peers.Self, describer *scheduler
 		},
 		HostInfo:         a.state.Info,
 		RefreshInventory: func() { a.source.RefreshInventory() },
-		BootID:           a.opts.readBootID(),
+		NoteRecovery: func(guest *platform.Domain, failed planner.HostID) {
+			a.maintenance.Returner.NoteRecovery(guest, failed)
+		},
+		BootID: a.opts.readBootID(),
 	})
 	if err != nil {
 		return err

@@ -122,6 +122,8 @@ type Home struct {
 	Limits CopyLimits `json:"limits,omitzero"`
 	// MayStay is true if each of these drains has found that it need not return.
 	MayStay bool `json:"may_stay,omitempty"`
+	// IsRecovery is true if the VM was restarted elsewhere after the failure of that host. A drain replaces such a home.
+	IsRecovery bool `json:"recovery,omitempty"`
 	// IsClosed says that the host is still drained, or does not answer. The VM's present host sets it.
 	IsClosed bool `json:"-"`
 }
@@ -129,7 +131,7 @@ type Home struct {
 // homeAfterMigration returns the home that a VM has once it has left its host.
 func (vm *VM) homeAfterMigration(src *Host) Home {
 	home := vm.Home
-	if home.Host == src.ID {
+	if home.Host == src.ID || home.IsRecovery && src.Draining {
 		home = Home{}
 	}
 	if src.Draining && !src.Drain.ForSleep {
@@ -141,6 +143,14 @@ func (vm *VM) homeAfterMigration(src *Host) Home {
 		home.Limits = cmp.Or(src.Drain.Limits, home.Limits)
 	}
 	return home
+}
+
+// FindDrained returns Host, unless the VM has left it in a failure.
+func (h Home) FindDrained() HostID {
+	if h.IsRecovery {
+		return ""
+	}
+	return h.Host
 }
 
 // IsForcedGuest says whether a forced drain has put the VM on a host.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"headroom/internal/guestcmd"
 )
 
 // PurposeRecovery marks the restart of a guest after the failure of its host. Only the destination lists it.
@@ -124,14 +126,18 @@ type PowerOffStatement struct {
 	AcceptsDataLoss bool `json:"accept_data_loss,omitempty"`
 	// AcceptsTerraform also asks for those of guests that are held for Terraform.
 	AcceptsTerraform bool `json:"accept_terraform,omitempty"`
+	// Force suspends anti-affinity for a guest that finds no other host.
+	Force bool `json:"force,omitempty"`
 }
 
-// RestartPlan is the answer to a PowerOffStatement. headroom starts nothing itself.
+// RestartPlan is the answer to a PowerOffStatement. No agent starts anything.
 type RestartPlan struct {
 	Failure HostFailure `json:"failure"`
 	// Commands are the lines of a script for a root shell on a surviving host. They do nothing after ValidUntil.
 	Commands   []string  `json:"commands"`
 	ValidUntil time.Time `json:"valid_until,omitzero"`
+	// Restarts has the values of that script, for a client that builds and runs it itself.
+	Restarts *guestcmd.Restarts `json:"restarts,omitempty"`
 	// Notes say why guests that fit somewhere have no command.
 	Notes []string `json:"notes,omitempty"`
 }

@@ -13,6 +13,8 @@ type Handover struct {
 	Guests []HandoverGuest `json:"guests"`
 	// Obstacles name the guests that HA would move although it must not.
 	Obstacles []string `json:"obstacles"`
+	// Hindering has the ID of the guest of each obstacle.
+	Hindering []string `json:"hindering,omitempty"`
 	// HasBegun is true if the host is in that mode already.
 	HasBegun bool `json:"has_begun,omitempty"`
 }

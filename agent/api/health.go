@@ -82,6 +82,8 @@ type Acknowledgement struct {
 const (
 	ProblemAlarm  = "alarm"
 	ProblemVMDied = "vm_died"
+	// ProblemGuestsLeftOff is only acknowledged by its code.
+	ProblemGuestsLeftOff = "guests_left_off"
 )
 
 // Covers reports whether the acknowledgement removes a problem.

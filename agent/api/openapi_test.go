@@ -209,8 +209,11 @@ func (g *generator) referToStruct(t reflect.Type) object {
 func (g *generator) describeStruct(t reflect.Type, typeName string) object {
 	var properties yaml.MapSlice
 	var required []string
-	for field := range t.Fields() {
+	for _, field := range reflect.VisibleFields(t) {
 		name, option, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if name == "" && field.Anonymous { // its fields follow
+			continue
+		}
 		if name == "" {
 			g.t.Fatalf("%v.%s needs a JSON name", t, field.Name)
 		}

@@ -137,3 +137,34 @@ func (o *OverfilledHost) explainShortage() string {
 	}
 	return text
 }
+
+// RuleBreach is a mandatory rule that HA, which does not know it, may break after the failure of a host.
+type RuleBreach struct {
+	VM         string `json:"vm"`
+	Name       string `json:"name"`
+	FailedHost string `json:"failed_host"`
+	// Host is one that HA may choose. Reason completes "HA may restart it on that host, ".
+	Host   string `json:"host"`
+	Reason string `json:"reason"`
+}
+
+// Describe returns a sentence.
+func (b RuleBreach) Describe() string {
+	return "If " + b.FailedHost + " fails, HA may restart " + b.Name + " on " + b.Host + ", " + b.Reason + "."
+}
+
+// RuleBreaches has these fields of Capacity alone.
+type RuleBreaches struct {
+	Items      []RuleBreach `json:"rule_breaches,omitempty"`
+	HACommands []string     `json:"ha_commands,omitempty"`
+}
+
+// CommonCPUType is the best CPU type that all hosts have.
+type CommonCPUType struct {
+	Name string `json:"name"`
+	// Hosts cannot be drained, because Guests use the model of their CPUs.
+	Hosts  []string `json:"hosts"`
+	Guests []string `json:"guests"`
+	// Commands set the type, on any node. It takes effect at a VM's next start.
+	Commands []string `json:"commands"`
+}

@@ -20,6 +20,8 @@ type Rolling struct {
 	// Note says what it waits for, or why it has stopped.
 	Note  string        `json:"note,omitempty"`
 	Hosts []RollingHost `json:"hosts"`
+	// Summary asks the host to send it as a notification. Only the last announcement to one host has it.
+	Summary string `json:"summary,omitempty"`
 }
 
 // RollingState is that of a whole rolling maintenance.

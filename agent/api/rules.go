@@ -122,6 +122,12 @@ var ruleRoutes = []route{{
 		return s.CheckRules(r.Context(), r.URL.Query().Get("host")), nil
 	}),
 }, {
+	pattern: "GET /cluster/rules/breaches", access: forReaders,
+	id: "ruleBreaches", summary: "The mandatory rules that HA may break after a failure, and the HA rules that prevent it",
+	handler: answerRequest(useGuests, func(s GuestService, r *http.Request) (RuleBreaches, error) {
+		return s.ListRuleBreaches(r.Context())
+	}),
+}, {
 	pattern: "GET /vms/{vm}/rules/command", access: forPeers,
 	id: "ruleCommand", summary: "Check a change of a VM's rules, and return the platform's command if headroom cannot make it",
 	parameters: []parameter{vmParameter, {name: "kind", description: "that of the rules"}, {name: "level", description: "that of the rules"},
@@ -150,6 +156,11 @@ func (c *Client) Rules(ctx context.Context) ([]VMRules, error) {
 // is empty.
 func (c *Client) CheckRules(ctx context.Context, host string) (RuleReport, error) {
 	return get[RuleReport](ctx, c, "/cluster/rules", url.Values{"host": {host}})
+}
+
+// ListRuleBreaches returns the mandatory rules that HA may break.
+func (c *Client) ListRuleBreaches(ctx context.Context) (RuleBreaches, error) {
+	return get[RuleBreaches](ctx, c, "/cluster/rules/breaches", nil)
 }
 
 // ChangeRules changes the rules of a VM of this host, and returns them as they are then.

@@ -17,3 +17,7 @@ func (f *fakeSource) ListVMIDs(context.Context) []NumberedGuest {
 func (f *fakeSource) ChangeRules(context.Context, string, RuleChange) (VMRules, error) {
 	return f.Rules()[0], nil
 }
+
+func (f *fakeSource) ListRuleBreaches(context.Context) (RuleBreaches, error) {
+	return RuleBreaches{}, nil
+}

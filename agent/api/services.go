@@ -92,6 +92,7 @@ type GuestService interface {
 	// CheckRules asks all hosts for their VMs, and says whether each rule holds. With a host, it returns only the
 	// rules of the VMs there.
 	CheckRules(ctx context.Context, host string) RuleReport
+	ListRuleBreaches(ctx context.Context) (RuleBreaches, error)
 	FindRuleCommand(vm string, change RuleChange) (RuleCommand, error)
 	ChangeRules(ctx context.Context, vm string, change RuleChange) (VMRules, error)
 }

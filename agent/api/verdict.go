@@ -52,6 +52,8 @@ const (
 	CauseIncident           CauseCode = "incident"
 	CauseGuestsSlowed       CauseCode = "guests_slowed"
 	CauseGuestMemoryGrows   CauseCode = "guest_memory_grows"
+	CauseRuleUnknownToHA    CauseCode = "rule_unknown_to_ha"
+	CauseCPUModel           CauseCode = "cpu_model"
 	CauseGuestsImmobile     CauseCode = "guests_immobile"
 	CauseMigrationsFailed   CauseCode = "migrations_failed"
 	CauseEarlierPeak        CauseCode = "earlier_peak"

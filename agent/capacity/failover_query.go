@@ -81,6 +81,9 @@ func (s *FailoverChecker) judgeReports(ctx context.Context, survey *Survey, aske
 	q.lacksStorage = len(out.Notes) > 0
 	addQuorum(&out, reports.Received, q.scenario)
 	q.addRecovery(&out)
+	if len(out.Silent) == 0 && asked.IsZero() {
+		out.CPUType = findCommonCPUType(reports.Received)
+	}
 	if losses != nil {
 		q.addFates(ctx, &out)
 	} else {

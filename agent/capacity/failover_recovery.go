@@ -22,6 +22,8 @@ func (q *capacityQuery) addRecovery(out *api.Capacity) {
 		recovery.Crowdings = q.listCrowdingsAfterScenario()
 	}
 
+	out.RuleBreaches = describeBreaches(recovery.Breaches)
+
 	isComplete := len(out.Silent) == 0
 	if isComplete { // else the rules would leave out the missing hosts
 		out.HACommands = commands

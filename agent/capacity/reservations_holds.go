@@ -67,6 +67,7 @@ func (s *Reservations) answerHold(ctx context.Context, from planner.HostID, r ho
 		o.Need = packing.WithoutForecasts(&asked.Need)
 		o.Need.VM = planner.VMID(packing.CutText(string(o.Need.VM), cluster.MaxName))
 		o.Need.Name = cluster.CleanText(o.Need.Name, cluster.MaxName)
+		o.MayShare = asked.MayShare
 		if len(asked.Shares) > 0 {
 			o = o.WithShares(asked.Shares)
 		}

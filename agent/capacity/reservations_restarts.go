@@ -27,6 +27,8 @@ type RestartRequest struct {
 	// Fates are those of the guests that need a slot. All has those of the guests of all failed hosts.
 	Fates, All []packing.Fate
 	Lasts      time.Duration
+	// MayShare suspends anti-affinity.
+	MayShare bool
 }
 
 // HoldRestarts asks the destinations for slots, or prolongs those that the guests have. It returns why a guest has none.
@@ -45,6 +47,8 @@ func (s *Reservations) HoldRestarts(ctx context.Context, r RestartRequest) map[p
 		}
 
 		slot := fate.VM.NewRestartSlot()
+		slot.MayShare = r.MayShare
+
 		if earlier != nil {
 			slot.Name = earlier.Name
 		} else {

@@ -8,6 +8,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/agent/storage"
+	"headroom/internal/guestcmd"
 	"headroom/internal/guestspec"
 	"headroom/internal/ha"
 	"headroom/planner"
@@ -63,6 +64,8 @@ type ProtectionReporter interface {
 	ListProtectionGaps() []safety.Gap
 	// ListReplicas returns those of a guest of this host, given by its Domain.Reference. It does not wait.
 	ListReplicas(reference string) []guestspec.Replica
+	// ListDueBackups returns the next run of each job that backs up a guest of this host, and the runs under way.
+	ListDueBackups(context.Context) ([]api.DueBackup, error)
 }
 
 // MemberReporter is for a platform that knows which of its hosts are online.
@@ -73,8 +76,8 @@ type MemberReporter interface {
 
 // RestartAdvisor is for a platform on which an operator can start the guests of a failed host elsewhere.
 type RestartAdvisor interface {
-	// FormatRestarts returns the lines of a shell script, which checks again before each start. It asks nobody.
-	FormatRestarts(platform.Restarts) ([]string, error)
+	// DescribeRestarts returns the values of a shell script, which checks again before each start. It asks nobody.
+	DescribeRestarts(platform.Restarts) (*guestcmd.Restarts, error)
 	// ReadRules returns a guest of any host with nothing but its present rules, and the signs of Terraform in them.
 	ReadRules(reference, name string) platform.Domain
 	// AdviseOnLock and AdviseOnMedia say in sentences how to free a guest whose node is powered off; empty: nothing

@@ -30,7 +30,7 @@ func (w *Watcher) ListFates(ctx context.Context, reports capacity.Reports) []api
 	}
 	defer release()
 
-	fates := w.predictFates(ctx, reports, "")
+	fates := w.predictFates(ctx, reports, packing.FailedHosts{})
 
 	for i, f := range failures {
 		h, _ := cluster.Find(hosts, f.Host)
@@ -43,9 +43,9 @@ func (w *Watcher) ListFates(ctx context.Context, reports capacity.Reports) []api
 }
 
 // predictFates packs the guests of all failed hosts together, so that no two are offered the same capacity.
-// first is as in packing.FailedHosts.
-func (w *Watcher) predictFates(ctx context.Context, reports capacity.Reports, first planner.HostID) []packing.Fate {
-	failed := packing.FailedHosts{First: first, Sent: map[planner.VMID]string{}}
+// failed has only the operator's wishes.
+func (w *Watcher) predictFates(ctx context.Context, reports capacity.Reports, failed packing.FailedHosts) []packing.Fate {
+	failed.Sent = map[planner.VMID]string{}
 	survivors, isCounted := reports.Received, map[planner.VMID]bool{}
 
 	for _, report := range survivors {

@@ -20,7 +20,7 @@ const (
 	returnWindow = 10 * time.Minute
 	// clockMargin allows for the clocks of the hosts that have seen the failure end.
 	clockMargin = time.Minute
-	// leftOffLifetime is when a guest that nobody has started counts as off on purpose.
+	// leftOffLifetime is when a guest is forgotten that is not among those which are shut off on this host.
 	leftOffLifetime = 24 * time.Hour
 	// ownGuestsKey is the only key of leftOff.stored.
 	ownGuestsKey = "guests"
@@ -62,7 +62,7 @@ type ownGuests struct {
 	Stopped []stoppedGuest `json:"stopped,omitempty"`
 }
 
-// leftOff follows the guests that this host's own failure has stopped. Only names is for other goroutines than Run.
+// leftOff follows the guests of this host that a failure has stopped. Only its atomic fields are for other goroutines than Run.
 type leftOff struct {
 	ownGuests
 
@@ -72,6 +72,8 @@ type leftOff struct {
 	hasAsked bool
 	askedAt  time.Time
 	names    atomic.Pointer[[]string]
+	// isAcknowledged is true until Run has forgotten the guests.
+	isAcknowledged atomic.Bool
 }
 
 // open concludes that the host has failed if its agent was cut short, unless the host has not booted since.
@@ -94,7 +96,7 @@ func (l *leftOff) open(j journal.Journal, bootID string) (err error) {
 
 	if isSameBoot := bootID != "" && bootID == l.BootID; !isSameBoot {
 		for _, g := range l.Running {
-			l.addStopped(g)
+			l.addStopped(g, l.startedAt)
 		}
 
 		l.BootID, l.Running = bootID, nil
@@ -105,13 +107,13 @@ func (l *leftOff) open(j journal.Journal, bootID string) (err error) {
 	return nil
 }
 
-func (l *leftOff) addStopped(g guestName) {
+func (l *leftOff) addStopped(g guestName, since time.Time) {
 	isKnown := slices.ContainsFunc(l.Stopped, func(known stoppedGuest) bool {
 		return known.Name == g.Name && known.Reference == g.Reference
 	})
 
 	if !isKnown && len(l.Stopped) < maxGuests {
-		l.Stopped = append(l.Stopped, stoppedGuest{guestName: g, Since: l.startedAt.UTC()})
+		l.Stopped = append(l.Stopped, stoppedGuest{guestName: g, Since: since.UTC()})
 	}
 }
 
@@ -140,8 +142,30 @@ func (l *leftOff) save() error {
 	return l.stored.Flush()
 }
 
-// ListLeftOff names the guests that ran until this host failed, and are still shut off on it.
+// ListLeftOff names the guests that ran until a host failed, and are still shut off on this one.
 func (w *Watcher) ListLeftOff() []string { return *w.leftOff.names.Load() }
+
+// AcknowledgeLeftOff lets those guests count as off on purpose.
+func (w *Watcher) AcknowledgeLeftOff() {
+	w.leftOff.isAcknowledged.Store(true)
+	w.leftOff.names.Store(new([]string))
+}
+
+// adoptStoppedGuests follows the guests of a failed host that were moved here, and have not started.
+func (w *Watcher) adoptStoppedGuests(c *openCase) {
+	others := w.opts.HostInfo().OtherGuests
+
+	for i := range c.Guests {
+		g := &c.Guests[i]
+		name := guestName{VM: g.VM, Name: g.Name, Reference: g.Reference}
+
+		isDown := g.Reference != "" && g.WasLost && g.State != api.GuestRecovered
+		if isDown && !g.IsAdopted && slices.ContainsFunc(others, name.isShutOffAs) {
+			g.IsAdopted = true
+			w.leftOff.addStopped(name, time.Now())
+		}
+	}
+}
 
 // checkOwnGuests notes which guests run, and which are still off after a failure of this host.
 func (w *Watcher) checkOwnGuests(ctx context.Context) {
@@ -151,6 +175,11 @@ func (w *Watcher) checkOwnGuests(ctx context.Context) {
 
 	l := &w.leftOff
 	l.Running = w.nameRunningGuests()
+
+	if l.isAcknowledged.Swap(false) {
+		l.Stopped = slices.DeleteFunc(l.Stopped, func(g stoppedGuest) bool { return g.IsShutOff })
+		l.publishNames()
+	}
 
 	others := w.opts.HostInfo().OtherGuests
 	if slices.ContainsFunc(others, func(g platform.OtherGuest) bool { return g.Kind == platform.GuestShutOff }) {
@@ -165,7 +194,7 @@ func (w *Watcher) checkOwnGuests(ctx context.Context) {
 	isRunning := func(key string) bool { return key != "" && slices.Contains(running, key) }
 
 	l.Stopped = slices.DeleteFunc(l.Stopped, func(g stoppedGuest) bool {
-		return isRunning(g.VM) || isRunning(g.Reference) || time.Since(g.Since).Abs() > leftOffLifetime
+		return isRunning(g.VM) || isRunning(g.Reference) || !g.IsShutOff && time.Since(g.Since).Abs() > leftOffLifetime
 	})
 
 	for i := range l.Stopped {
@@ -205,7 +234,7 @@ func (w *Watcher) askForOwnFailure(ctx context.Context) {
 
 	for _, g := range failures[own].Guests {
 		if g.State != api.GuestRecovered {
-			l.addStopped(guestName{VM: g.VM, Name: g.Name, Reference: g.Reference})
+			l.addStopped(guestName{VM: g.VM, Name: g.Name, Reference: g.Reference}, l.startedAt)
 			continue
 		}
 

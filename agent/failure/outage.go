@@ -42,6 +42,8 @@ type lostGuest struct {
 	Rules *string `json:"rules,omitempty"`
 	// WasLost is true once it has run nowhere else while its host was known to have failed.
 	WasLost bool `json:"lost,omitempty"`
+	// IsAdopted is true once it is among this host's guests that are left off.
+	IsAdopted bool `json:"adopted,omitempty"`
 	// IsRecorded is true once it is among this host's migrations.
 	IsRecorded bool `json:"recorded,omitempty"`
 }

@@ -57,7 +57,7 @@ func (w *Watcher) StatePoweredOff(ctx context.Context, s api.PowerOffStatement) 
 		return api.RestartPlan{}, err
 	}
 
-	fates := w.predictFates(ctx, reports, c.HostID)
+	fates := w.predictFates(ctx, reports, packing.FailedHosts{First: c.HostID, MayShare: s.Force})
 	plan := api.RestartPlan{Failure: w.addFates(c, fates), Commands: []string{}}
 
 	isDown := func(g api.GuestFate) bool { return g.State == api.GuestDown }
@@ -132,7 +132,7 @@ func (w *Watcher) addCommands(
 	}
 
 	consented, notes := checkConsents(plan.Failure.Guests, s)
-	held, refusals := w.holdDestinations(ctx, c, consented, fates)
+	held, refusals := w.holdDestinations(ctx, c, consented, fates, s.Force)
 	plan.Notes = append(notes, refusals...)
 
 	if len(held) == 0 {
@@ -147,13 +147,17 @@ func (w *Watcher) addCommands(
 		Guests:     held,
 	}
 
-	commands, err := advisor.FormatRestarts(restarts)
+	described, err := advisor.DescribeRestarts(restarts)
+	if err == nil {
+		plan.Commands, err = described.FormatScript()
+	}
+
 	if err != nil {
-		plan.Notes = append(plan.Notes, "No commands are printed: "+err.Error()+".")
+		plan.Commands, plan.Notes = []string{}, append(plan.Notes, "No commands are printed: "+err.Error()+".")
 		return
 	}
 
-	plan.Commands, plan.ValidUntil = commands, restarts.ValidUntil
+	plan.Restarts, plan.ValidUntil = described, restarts.ValidUntil
 
 	for _, g := range held {
 		if advice := advisor.AdviseOnMedia(c.node, g); advice != "" {
@@ -195,11 +199,14 @@ func (w *Watcher) holdDestinations(
 	c *openCase,
 	guests []api.GuestFate,
 	fates []packing.Fate,
+	mayShare bool,
 ) (held []platform.Restart, notes []string) {
 	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
 	defer cancel()
 
 	request := capacity.RestartRequest{HostID: c.HostID, HostName: c.Failure.Host, All: fates, Lasts: slotLifetime}
+	request.MayShare = mayShare
+
 	for _, g := range guests {
 		request.Fates = append(request.Fates, fates[findFate(fates, g)])
 	}

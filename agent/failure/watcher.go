@@ -36,6 +36,8 @@ type Options struct {
 	HostInfo    func() *platform.HostInfo
 	// RefreshInventory waits a few seconds for a new inventory.
 	RefreshInventory func()
+	// NoteRecovery lets a guest that was restarted here return to its failed host.
+	NoteRecovery func(guest *platform.Domain, failed planner.HostID)
 	// BootID is that of this host; empty: not known.
 	BootID string
 }
@@ -277,6 +279,7 @@ func (w *Watcher) updateCase(h cluster.Host, members *platform.Members, running 
 	c.adoptProofs(w.testimony.proofs[h.ID], &e)
 	c.update(&e, now)
 	w.recordRecoveries(c)
+	w.adoptStoppedGuests(c)
 }
 
 // recordRecoveries lists among this host's migrations the guests that have been restarted here.
@@ -297,8 +300,25 @@ func (w *Watcher) recordRecoveries(c *openCase) {
 				Names:  records.Names{Self: w.opts.Name, Peer: c.Failure.Host, VM: dom.Name},
 				IsByHA: listed.HA != platform.NotUnderHA,
 			})
+
+			if w.mayReturn(&dom) {
+				w.opts.NoteRecovery(&dom, c.HostID)
+			}
 		}
 	}
+}
+
+// mayReturn is false on a platform whose failed host keeps the definitions of its guests, and for a guest without failback.
+func (w *Watcher) mayReturn(dom *platform.Domain) bool {
+	features := w.opts.Driver.Features()
+	if features.Restarts == nil || features.HA == nil {
+		return false
+	}
+
+	_, guests := features.HA.DescribeHA()
+	resource := guests[planner.VMID(dom.ID)].Resource
+
+	return resource == nil || !resource.StaysAway
 }
 
 // describeCase leaves out a recovered guest whose new host has failed too. That host's failure lists it.

@@ -78,5 +78,20 @@ func (m *Monitor) AcknowledgeAlarms(which api.Acknowledgement) api.Health {
 		}
 	})
 	m.saveState()
-	return api.Health{Problems: renderAll(removed)}
+	return api.Health{Problems: append(renderAll(removed), m.acknowledgeLeftOff(which)...)}
+}
+
+// acknowledgeLeftOff needs the problem's own code, so that an acknowledgement of all alarms leaves it. The next check ends it.
+func (m *Monitor) acknowledgeLeftOff(which api.Acknowledgement) []api.HealthProblem {
+	if which.Code != string(GuestsLeftOff) {
+		return nil
+	}
+
+	isOther := func(p api.HealthProblem) bool { return p.Code != which.Code || p.HostID != string(m.opts.ID) }
+
+	problems := slices.DeleteFunc(slices.Clone(m.Health().Problems), isOther)
+	if len(problems) > 0 {
+		m.opts.AcknowledgeLeftOff()
+	}
+	return problems
 }

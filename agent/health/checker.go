@@ -20,6 +20,7 @@ import (
 	"headroom/agent/state"
 	"headroom/agent/storage"
 	"headroom/cmd/headroom/display"
+	"headroom/internal/blocker"
 	"headroom/internal/names"
 	"headroom/internal/units"
 	"headroom/planner"
@@ -135,6 +136,7 @@ func (c *Checker) FindProblems(ctx context.Context) []Problem {
 		c.findStuckDrain(),
 		c.findWaitingDecision(now),
 		c.findTiedVMs(),
+		c.findStrandedUnderHA(now),
 		findLowLocalPools(c.opts.ListStorage()),
 	)
 	found = append(found, c.findHungVMs(now)...)
@@ -224,6 +226,35 @@ func (c *Checker) findTiedVMs() (found findings) {
 			count.Tied,
 		)
 		found.add(VMTiedToHost, text)
+	}
+
+	return found
+}
+
+// findStrandedUnderHA leaves out a guest that HA's own rule ties to this node, and one whose rules are not understood.
+func (c *Checker) findStrandedUnderHA(now *state.Snapshot) (found findings) {
+	manager := c.opts.Driver.Features().HA
+	if manager == nil {
+		return nil
+	}
+
+	var stranded []string
+
+	_, guests := manager.DescribeHA()
+
+	for i := range now.VMs {
+		dom := &now.VMs[i].Domain
+		resource := guests[planner.VMID(dom.ID)].Resource
+
+		isTied := dom.Blockers.Has(blocker.LocalDisks) && !dom.Blockers.LacksOnlyReplica() ||
+			dom.Blockers.Has(blocker.TiedToHost) && dom.Metadata.RulesProblem == ""
+		if isTied && resource != nil && (!resource.Rule.IsStrict || len(resource.Rule.Priorities) > 1) {
+			stranded = append(stranded, dom.Name)
+		}
+	}
+
+	if len(stranded) > 0 && !c.opts.State.Config().Planner.WaivesFailover {
+		found.add(HACannotRecover, "after its failure, HA could start these guests on no other node: "+names.ListFew(stranded))
 	}
 
 	return found

@@ -254,7 +254,7 @@ func (c *Checker) findGuestsLeftOff() (found findings) {
 	}
 
 	if off := c.opts.ListLeftOff(); len(off) > 0 {
-		found.add(GuestsLeftOff, "it is back after a failure, but these guests are still off: "+strings.Join(off, ", "))
+		found.add(GuestsLeftOff, "after the failure of a host, these guests are still off: "+strings.Join(off, ", "))
 	}
 
 	return found

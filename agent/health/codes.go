@@ -63,6 +63,7 @@ const (
 	SamplerLimit        Code = "sampler_limit"
 	NotificationFailed  Code = "notification_failed"
 	AdviceWaiting       Code = "advice_waiting"
+	HACannotRecover     Code = "ha_cannot_recover"
 	VMTiedToHost        Code = "vm_tied_to_host"
 	HostInMaintenance   Code = "host_in_maintenance"
 	GuestsUnmeasured    Code = Code(api.CauseGuestsUnmeasured)
@@ -129,7 +130,7 @@ var kinds = map[Code]kind{
 		remedy: "find the cause with `journalctl -k` and in the VM's log on {host}; if memory ran out, free some before you start the VM again; " +
 			"then run `headroom health --acknowledge --subject {subject}` there"},
 	GuestsLeftOff: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1, waitsForMaintenance: true,
-		remedy: "start them on {host}, unless they run on another host; the problem ends after a day if they are to stay off"},
+		remedy: "start them on {host}, unless they run on another host; if they are to stay off, run `headroom health --acknowledge --subject guests_left_off`"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	GuestsUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, mayRecur: true, waitsForMaintenance: true,
@@ -219,6 +220,8 @@ var kinds = map[Code]kind{
 		remedy: "check the target, and its URL in events.notify_url_file on {host}; then run `headroom health --test-notification`"},
 	AdviceWaiting: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 10,
 		remedy: "see `headroom plan --cluster`, and run `headroom approve VM` if you agree"},
+	HACannotRecover: {severity: api.SeverityWarning, beginDelay: 12, endDelay: 1, waitsForMaintenance: true,
+		remedy: "`headroom doctor VM` on {host} says what to change; if a guest is to stay there, give it a strict HA rule for that node"},
 	VMTiedToHost: {severity: api.SeverityInfo, beginDelay: 12, endDelay: 1,
 		remedy: "none if that is intended; `headroom capacity` names the VMs"},
 	HostInMaintenance: {severity: api.SeverityInfo, beginDelay: 4, endDelay: 1,

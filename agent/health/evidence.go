@@ -174,7 +174,7 @@ func (m *Monitor) noteUnlisted(p *trackedProblem, unchecked []string) (hasEnded 
 
 // measuredCodes are the local problems that a host finds only with the data of its platform.
 var measuredCodes = []Code{VMHung, Contention, MemoryLow, OvercommitTooLow, RuleBroken, BackupLost, ReplicationBroken, SamplerLimit,
-	VMTiedToHost, StorageFull, StorageFilling, SpaceLow, MetadataLow, GuestsUnmeasured, PoolUnmeasured, ModeLowered}
+	VMTiedToHost, HACannotRecover, StorageFull, StorageFilling, SpaceLow, MetadataLow, GuestsUnmeasured, PoolUnmeasured, ModeLowered}
 
 func (m *Monitor) lacksData() bool {
 	return time.Since(m.openedAt) < startupChecks*m.opts.Interval || m.opts.LacksData()

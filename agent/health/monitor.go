@@ -40,6 +40,8 @@ type Options struct {
 	Publish  func(api.Event)
 	// Notify is called with each published beginning and end, before that is saved. isolation.go has the exception.
 	Notify func(p api.HealthProblem, hasEnded bool)
+	// AcknowledgeLeftOff ends the problem about the guests that are off since a failure.
+	AcknowledgeLeftOff func()
 
 	// FindProblems returns what is wrong with this host now. Only Run calls it.
 	FindProblems func(context.Context) []Problem

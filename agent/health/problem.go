@@ -138,7 +138,7 @@ func normalizeProblems(problems []Problem) []Problem {
 			out = append(out, Problem{Code: cleanName(p.Code), HostID: cleanName(p.HostID), Host: cleanName(p.Host),
 				Subject: cleanName(p.Subject), Text: cluster.CleanText(p.Text, cluster.MaxText),
 				Since: p.Since, ClearSince: p.ClearSince, IsUnannounced: p.IsUnannounced, Cause: cleanName(p.Cause),
-				IsPartOfIsolation: p.IsPartOfIsolation, IsPremature: p.IsPremature, Witnesses: p.Witnesses.cleanIDs()})
+				IsContradiction: p.IsContradiction, IsPartOfIsolation: p.IsPartOfIsolation, IsPremature: p.IsPremature, Witnesses: p.Witnesses.cleanIDs()})
 		}
 	}
 	return out

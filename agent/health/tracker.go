@@ -110,7 +110,7 @@ func (p *trackedProblem) noteFinding(finding Problem) {
 	if p.hasEnded {
 		p.longestGap = max(p.longestGap, p.absent-1)
 	}
-	p.Host, p.Text, p.Cause = finding.Host, finding.Text, finding.Cause
+	p.Host, p.Text, p.Cause, p.IsContradiction = finding.Host, finding.Text, finding.Cause, finding.IsContradiction
 	p.Witnesses = finding.Witnesses
 	p.absent, p.ClearSince = 0, time.Time{}
 	p.found |= 1

@@ -18,6 +18,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/safety"
 	"headroom/internal/blocker"
+	"headroom/internal/guestcmd"
 	"headroom/internal/guestspec"
 	"headroom/internal/units"
 )
@@ -174,6 +175,7 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(),
 		Persistent: !in.IsEphemeral, Terraform: in.readTerraform(),
 		Hardware: platform.Hardware{Platform: c.platformName()}}
+	dom.Control = guestcmd.Guest{Tool: guestcmd.Incus, Reference: dom.Reference}
 	if dom.State.Live() && in.Type == "container" {
 		dom.Container = &platform.Container{CgroupDir: payloadCgroups + in.fullName()}
 	} else if dom.State.Live() {

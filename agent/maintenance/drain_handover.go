@@ -103,5 +103,6 @@ func (p *madePlan) describeEvacuee(out *api.DrainPlan, e *packing.Evacuee) {
 	}
 	if obstacle != "" {
 		out.HA.Obstacles = append(out.HA.Obstacles, obstacle)
+		out.HA.Hindering = append(out.HA.Hindering, string(e.VM))
 	}
 }

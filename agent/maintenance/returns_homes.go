@@ -54,6 +54,16 @@ func (s *Returner) NoteArrival(need *planner.Need) {
 	s.noteMaintenance(need, now)
 }
 
+// NoteRecovery gives a guest that was restarted here its failed host as a home.
+func (s *Returner) NoteRecovery(dom *platform.Domain, failed planner.HostID) {
+	now := time.Now().UTC()
+	home := planner.Home{Host: failed, Since: now, IsRecovery: true}
+
+	s.homes.Edit(func(all map[planner.VMID]keptHome) {
+		all[planner.VMID(dom.ID)] = keptHome{Home: home, Arrived: now, Name: packing.CutText(dom.Name, cluster.MaxName)}
+	})
+}
+
 // noteMaintenance keeps when drains and returns have moved an arrived VM, for as long as damping looks back.
 func (s *Returner) noteMaintenance(need *planner.Need, now time.Time) {
 	isRecent := func(at time.Time) bool { return now.Sub(at) <= units.Day }
@@ -111,16 +121,20 @@ type awayVM struct {
 	VM   planner.VMID   `json:"vm"`
 	Name string         `json:"name"`
 	Home planner.HostID `json:"home"`
+	// IsRecovered is true if it has left in a failure.
+	IsRecovered bool `json:"recovered,omitempty"`
 
 	mayStay bool // only a capacity report tells that
 }
 
-// answerAwayGuests lists the guests with a home that are in no capacity report, because they do not run.
+// answerAwayGuests lists the guests whose home no capacity report names: those that do not run, or were recovered.
 func (s *Returner) answerAwayGuests(context.Context, planner.HostID, struct{}) (guests []awayVM, _ error) {
 	h, homes := s.opts.View.Host(), s.homes.Load()
 	for _, id := range slices.Sorted(maps.Keys(homes)) {
-		if home := homes[id]; state.FindVM(&h, id) == nil && s.hasOtherGuest(&h, home.Name) && len(guests) < api.MaxList {
-			guests = append(guests, awayVM{VM: id, Name: home.Name, Home: home.Host})
+		home, isRunning := homes[id], state.FindVM(&h, id) != nil
+		isUnreported := isRunning && home.IsRecovery || !isRunning && s.hasOtherGuest(&h, home.Name)
+		if isUnreported && len(guests) < api.MaxList {
+			guests = append(guests, awayVM{VM: id, Name: home.Name, Home: home.Host, IsRecovered: home.IsRecovery})
 		}
 	}
 	return guests, nil
@@ -168,7 +182,7 @@ func (s *Returner) AddHomes(vms []planner.VM) []planner.VM {
 	vms = slices.Clone(vms) // others may read it
 	for i := range vms {
 		home := homes[vms[i].ID].Home
-		home.IsClosed = home.Host != "" && !isOpen[home.Host]
+		home.IsClosed = home.FindDrained() != "" && !isOpen[home.Host]
 		vms[i].Home = home
 		vms[i].History.Maintenances = maintained[vms[i].ID].listTimes()
 	}

@@ -21,6 +21,9 @@ const (
 	mostReturnPause  = time.Second
 )
 
+// replicationTime covers the half hour after which Proxmox VE repeats a failed job.
+const replicationTime = 40 * time.Minute
+
 // awaitedVM is a VM that the home has asked for.
 type awaitedVM struct {
 	api.ReturningVM
@@ -42,6 +45,8 @@ type returnQueue struct {
 	asked   []*awaitedVM
 	// movedAt is when any VM was last seen to move, and changedAt when an answer last differed from the one before.
 	movedAt, changedAt time.Time
+	// replicationAwaitedAt is when a VM last waited for its replication.
+	replicationAwaitedAt time.Time
 }
 
 // awaitReturns asks for the VMs of the list from a position on, until each is here or stays away.
@@ -144,6 +149,13 @@ func (s *Returner) noteAnswer(q *returnQueue, vm *awaitedVM, answer returnAnswer
 	vm.answer = answer
 
 	isOverdue := now.Sub(q.movedAt) > waitTime || now.Sub(vm.since) > migrationTime
+	if answer.AwaitsReplication {
+		q.replicationAwaitedAt, vm.since = now, now
+		isOverdue = now.Sub(q.movedAt) > replicationTime
+	} else if now.Sub(q.replicationAwaitedAt) < waitTime { // a job that has just succeeded may still hold its lock
+		isOverdue = false
+	}
+
 	if vm.isOpen() && isOverdue {
 		reason := "it has not arrived in time: " + cmp.Or(answer.Reason, "it is still being copied")
 		vm.answer = returnAnswer{State: api.ReturnStays, Reason: reason}

@@ -103,6 +103,7 @@ func (s *Returner) listAwayVMs(ctx context.Context, request api.ReturnRequest) (
 				initial = api.ReturnSkipped
 			}
 			switch isOwn := vm.Home == s.opts.ID; {
+			case vm.IsRecovered && request.DrainedOnly:
 			case !isOwn && i >= 0:
 				vms = slices.Delete(vms, i, i+1)
 			case isOwn && i >= 0:

@@ -63,6 +63,8 @@ type returnAnswer struct {
 	IsGone bool `json:"is_gone,omitempty"`
 	// IsDeleted is true if the host has evidence that the VM was deleted on purpose.
 	IsDeleted bool `json:"is_deleted,omitempty"`
+	// AwaitsReplication is true if the VM waits for the next run of its replication job.
+	AwaitsReplication bool `json:"awaits_replication,omitempty"`
 	// Concurrency is how many migrations may share the link with the one that has just been started, including itself.
 	Concurrency int `json:"concurrency,omitempty"`
 
@@ -262,6 +264,12 @@ func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostI
 		return returnAnswer{State: api.ReturnWaits, Reason: blockers.Keep(blocker.Blocker.IsPassing).Describe()}, true
 	case !packing.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
 		return returnAnswer{State: api.ReturnStays, Reason: "it has not left that host in a drain of the last week"}, true
+	case vm.Home.IsRecovery && vm.Blockers.LacksOnlyReplica():
+		why := "its replication to " + s.opts.Cluster.HostName(to) + " has yet to succeed"
+		return returnAnswer{State: api.ReturnWaits, Reason: why, AwaitsReplication: true}, true
+	case vm.Method == planner.MethodRestart && vm.Home.IsRecovery:
+		why := "its return would restart it: " + s.adviseCommand(vm, s.opts.Cluster.HostName(to))
+		return returnAnswer{State: api.ReturnStays, Reason: why}, true
 	case vm.Method == planner.MethodOffline && !vm.Home.Offline, vm.Method == planner.MethodRestart && !vm.Home.RestartContainers:
 		why := "it has been started or shut off since the drain: " + s.adviseCommand(vm, s.opts.Cluster.HostName(to))
 		return returnAnswer{State: api.ReturnStays, Reason: why}, true

@@ -125,6 +125,7 @@ func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, o Reque
 	if err == nil {
 		return lease
 	}
+	d.agent.Cluster.AnnounceCancellation(ctx, to, ask.VM) // this host has refused, so the other has not failed
 	d.sendRequest(ctx, to, request{Kind: kindEnd, VM: ask.VM, Attempt: ask.Attempt})
 	return newRefusal(negotiate.RefusedConstraint, "%v", err)
 }

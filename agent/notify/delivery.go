@@ -94,7 +94,7 @@ func (n *Notifier) isSettled(e *entry) bool {
 		return true
 	case e.DeliveredBy == "" || !e.isOwn() && !n.isOrphan(e):
 		return false
-	case e.State == Resolved || e.isAboutDelivery():
+	case e.State != Firing || e.isAboutDelivery():
 		return !n.ignoresReceipt(e)
 	}
 	return false

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -41,6 +42,11 @@ type receipt struct {
 
 func meetsThreshold(severity, threshold api.Severity) bool {
 	return threshold != "" && severity.Rank() >= threshold.Rank()
+}
+
+// isWanted reports whether a host with a threshold sends the message.
+func (m Message) isWanted(threshold api.Severity) bool {
+	return meetsThreshold(m.Severity, threshold) || m.State == Summary && threshold != ""
 }
 
 // exchangeOutboxes updates the copies and the receipts on this host and on all live peers.
@@ -145,6 +151,9 @@ func (n *Notifier) replaceCopies(peer cluster.Host, pending []notice) {
 func cleanNotice(peer cluster.Host, received notice) (_ notice, isValid bool) {
 	p := health.Render(health.Problem{Code: health.Code(received.Code), HostID: received.HostID, Host: received.Host, Subject: received.Subject})
 	cleaned := newNotice(p, received.State, cluster.CleanText(cmp.Or(peer.Name, string(peer.ID)), cluster.MaxName))
+	if received.State == Summary {
+		cleaned = newSummary(api.RollingState(strings.TrimPrefix(received.Code, summaryPrefix)), received.Subject, cleaned.Sender)
+	}
 	cleaned.Summary = cluster.CleanText(received.Summary, maxSummary)
 	cleaned.At = received.At.UTC()
 	cleaned.Origin = peer.ID
@@ -153,7 +162,7 @@ func cleanNotice(peer cluster.Host, received notice) (_ notice, isValid bool) {
 		cleaned.BeganAt = received.BeganAt.UTC()
 	}
 
-	hasState := received.State == Firing || received.State == Resolved
+	hasState := received.State == Firing || received.State == Resolved || received.State == Summary
 	return cleaned, hasState && time.Since(received.At).Abs() <= maxAge
 }
 

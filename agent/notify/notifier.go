@@ -93,8 +93,36 @@ func (n *Notifier) Enqueue(p api.HealthProblem, hasEnded bool) {
 		state = Resolved
 	}
 
+	n.addNotice(newNotice(p, state, n.opts.Name))
+}
+
+// EnqueueSummary adds a message about the end or the stop of a rolling maintenance.
+func (n *Notifier) EnqueueSummary(run api.Rolling) {
+	summary := newSummary(run.State, run.ID, n.opts.Name)
+	summary.Summary = cluster.CleanText(run.Summary, maxSummary)
+
+	n.addNotice(summary)
+}
+
+// summaryPrefix and the state of a run are the code of its summary.
+const summaryPrefix = "maintenance_"
+
+func newSummary(state api.RollingState, runID, sender string) notice {
+	m := Message{State: Summary, At: time.Now().UTC(), Sender: sender, Severity: api.SeverityWarning}
+	if state == api.RollingFinished || state == api.RollingAborted {
+		m.Severity = api.SeverityInfo
+	} else {
+		state = api.RollingStopped
+	}
+
+	m.Code, m.Subject = summaryPrefix+string(state), cluster.CleanText(runID, cluster.MaxName)
+
+	return notice{Message: m}
+}
+
+func (n *Notifier) addNotice(own notice) {
 	n.mu.Lock()
-	n.queue.addOwn(newNotice(p, state, n.opts.Name))
+	n.queue.addOwn(own)
 	n.countDropped(n.queue.removeExcess())
 	n.mu.Unlock()
 
@@ -111,7 +139,7 @@ func newNotice(p api.HealthProblem, state State, sender string) notice {
 // countDropped logs those of the removed entries that this host should have delivered. The caller holds mu.
 func (n *Notifier) countDropped(removed []*entry) {
 	for _, e := range removed {
-		if e.DeliveredBy == "" && !e.isAboutDelivery() && meetsThreshold(e.Severity, n.readThreshold()) {
+		if e.DeliveredBy == "" && !e.isAboutDelivery() && e.isWanted(n.readThreshold()) {
 			n.opts.Logger.Error("notification dropped", "code", e.Code, "state", e.State, "problem", e.Summary)
 			n.dropped++
 		}

@@ -40,7 +40,7 @@ func (n *Notifier) findRelayLimit(peer planner.HostID) *rate.Limiter {
 // findReadyTime returns when the turns for a notice begin. It reports false if this host does not send it.
 func (n *Notifier) findReadyTime(e *entry) (time.Time, bool) {
 	switch {
-	case !e.isOwn() && (!meetsThreshold(e.Severity, n.readThreshold()) || n.findRelayLimit(e.Origin).Tokens() < 1):
+	case !e.isOwn() && (!e.isWanted(n.readThreshold()) || n.findRelayLimit(e.Origin).Tokens() < 1):
 		return time.Time{}, false
 	case e.isAboutDelivery() && e.State == Firing:
 		return findLatest(e.queuedAt, n.failedAt).Add(ownFaultTime), !e.isOwn() && !n.isOrphan(e) && e.DeliveredBy == ""

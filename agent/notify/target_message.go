@@ -19,6 +19,8 @@ const (
 	Firing   State = "firing"
 	Resolved State = "resolved"
 	Test     State = "test"
+	// Summary is the result of a rolling maintenance, which is sent whatever the threshold.
+	Summary State = "summary"
 )
 
 // Message is one notification. The journal stores it in this form.
@@ -83,6 +85,8 @@ func (m Message) renderTitle() string {
 	switch m.State {
 	case Test:
 		return "headroom: test from " + plainName(m.Sender)
+	case Summary:
+		return "headroom: " + strings.ReplaceAll(plainName(m.Code), "_", " ")
 	case Resolved:
 		label = string(Resolved)
 	}

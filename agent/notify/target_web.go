@@ -87,7 +87,7 @@ func (t *serviceTarget) Send(ctx context.Context, m Message) error {
 
 func (t *serviceTarget) sendThrough(ctx context.Context, s sender, m Message) error {
 	params := types.Params{types.TitleKey: m.renderTitle()}
-	if priority := t.service.priorities[m.Severity]; priority != "" && m.State != Resolved && !t.hasOption("priority") {
+	if priority := t.service.priorities[m.Severity]; priority != "" && m.State != Resolved && m.State != Summary && !t.hasOption("priority") {
 		params["priority"] = priority
 	}
 	client := &attemptClient{ctx: ctx, transport: t.transport}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"headroom/internal/blocker"
+	"headroom/internal/guestcmd"
 	"headroom/internal/guestspec"
 )
 
@@ -91,6 +92,10 @@ type Domain struct {
 	IgnoredBy string
 	// Reference is how a manager's API names the VM.
 	Reference string
+	// Control is zero if the platform has no tool that stops and starts the guest. StopHazard says why no program
+	// should stop it, beside a lack of Persistent.
+	Control    guestcmd.Guest `json:"-"`
+	StopHazard string         `json:"-"`
 	// Volumes are only set by a driver that prints the commands for a restart.
 	Volumes guestspec.Volumes `json:"-"`
 	// Alias is a second name for rules: the configured one if another guest has the same, or else one that no other guest has.

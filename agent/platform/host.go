@@ -1,8 +1,9 @@
 package platform
 
 import (
-	"headroom/internal/ha"
 	"time"
+
+	"headroom/internal/ha"
 )
 
 // HostInfo is what the platform reports about the host.
@@ -51,6 +52,8 @@ type HostInfo struct {
 	CPUs      int
 	MemoryMiB float64
 	Version   string
+	// CPUType is the best generic CPU type of Proxmox VE that the node has. A better one sorts later.
+	CPUType string
 	// MachineTypes are those that QEMU can emulate here.
 	MachineTypes []string
 	Networks     []string // libvirt networks and bridges on this host

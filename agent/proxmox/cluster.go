@@ -233,6 +233,8 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.WhyStaysOn = cmp.Or(m.remote.whyStaysOn, info.WhyStaysOn)
 	}
 	info.BalloonTarget = m.readBalloonTarget(ctx, c.node)
+	info.CPUType = findBestCPUType(m.host.CPU)
+	m.readMachineTypes(ctx, c.node)
 	info.Balancer = c.describeBalancer()
 	if !info.Balancer.MayRefill() { // else the verdict has the remedy
 		info.DrainAdvice = c.ha.adviseDrain(c.node)
@@ -269,6 +271,9 @@ func (m *Manager) Compare(need *planner.Need) []string {
 	for _, claim := range need.Hardware.Claims {
 		if claim.Kind == claimRefusal && claim.Place == c.node {
 			problems = append(problems, fmt.Sprintf("%.300s", claim.Value))
+		}
+		if claim.Kind == safety.KindRunningMachine && m.lacksMachineType(claim.Value) {
+			problems = append(problems, fmt.Sprintf("it runs as the machine %.40s, which the QEMU of %s does not have: update that node", claim.Value, c.node))
 		}
 	}
 	return problems

@@ -34,6 +34,7 @@ type monitorStatus struct {
 	PID     number               `json:"pid"`
 	State   string               `json:"qmpstatus"`
 	Version string               `json:"running-qemu"`
+	Machine string               `json:"running-machine"`
 	Balloon balloonInfo          `json:"ballooninfo"`
 	Drives  map[string]blockStat `json:"blockstat"` // by the key in the configuration
 }

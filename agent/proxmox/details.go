@@ -222,6 +222,7 @@ func isSpiceUSB(key string, value word) bool {
 // addToDomain adds the details to a VM.
 func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) {
 	dom.Terraform = d.readTerraform(g)
+	dom.Control, dom.StopHazard = findControl(dom.Reference), d.whyStopLosesData()
 
 	const check = "Proxmox VE's check of it"
 	switch {

@@ -275,6 +275,7 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 		}
 	}
 	m.host.CPU.ClaimFlags(&dom, g.cpuOption)
+	safety.ClaimRunningMachine(&dom, m.readings.Last().byPID[g.PID].Machine)
 	if safety.PassesHostCPU(g.cpuOption) {
 		dom.CPUModel = cmp.Or(m.host.CPU.Model, "unknown")
 	}

@@ -77,6 +77,17 @@ const (
 
 var builtinCPUTypes = map[string]string{"x86-64-v2": levelV2, "x86-64-v2-AES": levelV2 + ",+aes", "x86-64-v3": levelV3, "x86-64-v4": levelV4}
 
+// findBestCPUType returns platform.HostInfo.CPUType.
+func findBestCPUType(cpu safety.Processor) (best string) {
+	for name, option := range builtinCPUTypes {
+		if cpu.HasFlagsOf(option) {
+			best = max(best, name)
+		}
+	}
+
+	return best
+}
+
 // toCPUOption turns a VM's setting cpu into QEMU's option.
 func toCPUOption(setting string) string {
 	name := findProperty(setting, "cputype")

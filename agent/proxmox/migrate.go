@@ -58,6 +58,12 @@ func (m *Manager) CheckMigration(ctx context.Context, vmid, node string) error {
 func (m *Manager) checkNodeAndHA(ctx context.Context, reference, node, haState string) (cluster, error) {
 	c, _ := m.cluster.Last()
 	var err error
+	if !c.online[node] { // it may have booted since
+		m.cluster.Forget()
+		if c, err = m.readCluster(ctx); err != nil {
+			return c, err
+		}
+	}
 	if c.ha, err = m.readHA(ctx); err != nil {
 		return c, err
 	}
@@ -157,6 +163,7 @@ type task struct {
 	Type   string `json:"type"`
 	VMID   word   `json:"id"`
 	Status string `json:"status"` // RUNNING, OK, "WARNINGS: 1", or what went wrong
+	Began  number `json:"starttime"`
 	Ended  number `json:"endtime"`
 }
 

@@ -14,6 +14,16 @@ const (
 	KindOtherHost = "other-host" // Value is the UUID of the source
 )
 
+// KindRunningMachine has the machine type with which a VM was started. Its next start may choose another one.
+const KindRunningMachine = "running-machine"
+
+// ClaimRunningMachine does nothing if the type is not known.
+func ClaimRunningMachine(dom *platform.Domain, machineType string) {
+	if machineType != "" {
+		addClaim(dom, guestspec.Claim{Kind: KindRunningMachine, Value: machineType})
+	}
+}
+
 const kindAnyCPU = "boots-on-any-cpu"
 
 // ClaimAnyCPU records that a VM adapts to the CPU of the host on which it starts.
@@ -35,7 +45,7 @@ func ReduceToBoot(need planner.Need) planner.Need {
 
 	hardware.Claims = slices.DeleteFunc(slices.Clone(hardware.Claims), func(c guestspec.Claim) bool {
 		switch c.Kind {
-		case KindTunnel, KindOtherHost, kindVendor, platform.ClaimProcessor:
+		case KindTunnel, KindOtherHost, KindRunningMachine, kindVendor, platform.ClaimProcessor:
 			return true
 		case KindRefusal:
 			return c.Detail == onlyMigration

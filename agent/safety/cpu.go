@@ -101,6 +101,15 @@ func (p Processor) ClaimFlags(dom *platform.Domain, option string) {
 	}
 }
 
+// HasFlagsOf reports whether this CPU has each flag that a value of QEMU's -cpu option adds with a plus sign.
+func (p Processor) HasFlagsOf(option string) bool {
+	own := strings.Fields(withoutSeparators.Replace(strings.Join(p.Flags, " ")))
+
+	return !slices.ContainsFunc(strings.Split(withoutSeparators.Replace(option), ",+")[1:], func(name string) bool {
+		return !slices.Contains(own, name)
+	})
+}
+
 // checkClaim returns an error unless this CPU meets a claim of ClaimVendor or ClaimFlags.
 func (p Processor) checkClaim(claim guestspec.Claim) error {
 	if claim.Kind == kindVendor {

@@ -115,7 +115,7 @@ func (p *Protection) applyReplicas(dom *platform.Domain) {
 		return
 	}
 	cause := p.Replicas[0].describe()
-	dom.AddBlocker(blocker.New(blocker.Held, "an outage of its replication"))
+	dom.AddBlocker(blocker.ReplicationOutage)
 
 	blockers := dom.Blockers
 	switch {

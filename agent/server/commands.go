@@ -191,10 +191,25 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 		plan.Notes = append(plan.Notes, "Warning: "+warning+".")
 	}
 	plan.Quorum = s.checkQuorum(isConfirmed)
+	s.addDueBackups(ctx, &plan)
 	if len(plan.Repair) > 0 {
 		s.opts.Advisor.RememberRepair(plan.Repair)
 	}
 	return plan, err
+}
+
+func (s *Source) addDueBackups(ctx context.Context, plan *api.DrainPlan) {
+	if s.opts.Features.Protection == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+
+	var err error
+	if plan.Backups, err = s.opts.Features.Protection.ListDueBackups(ctx); err != nil {
+		plan.Notes = append(plan.Notes, "It is not known which backups are due: "+err.Error()+".")
+	}
 }
 
 // inspectContainers has the driver read each container again, so that a new snapshot or mount point shows in a dry run.

@@ -39,6 +39,10 @@ func (s *Source) AnnounceRolling(run api.Rolling) (isRenewal bool, _ error) {
 	}
 	isRenewal = l.isHeld() && run.State == api.RollingRunning
 	run.Note = cluster.CleanText(run.Note, cluster.MaxText)
+	if run.Summary != "" && run.State != api.RollingRunning {
+		s.opts.SendSummary(run)
+	}
+	run.Summary = ""
 	l.run, l.heardAt = run, time.Now()
 	return isRenewal, nil
 }

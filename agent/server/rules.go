@@ -59,6 +59,14 @@ func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 	return api.RuleReport{Rules: checked, Silent: unreachable}
 }
 
+// ListRuleBreaches asks nobody on a platform without HA.
+func (s *Source) ListRuleBreaches(ctx context.Context) (api.RuleBreaches, error) {
+	if s.opts.Features.HA == nil {
+		return api.RuleBreaches{}, nil
+	}
+	return s.opts.Failover.ListRuleBreaches(ctx)
+}
+
 // listRuleRevisions includes the members that are down or asleep, unless gossip has forgotten their tags.
 func (s *Source) listRuleRevisions() rules.Revisions {
 	revisions := rules.Revisions{}

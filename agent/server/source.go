@@ -113,6 +113,8 @@ type Options struct {
 	Power      *power.Service
 	Health     *health.Monitor
 
+	// SendSummary queues the notification at the end of a rolling maintenance.
+	SendSummary func(api.Rolling)
 	// View returns what the agent knows now.
 	View func() state.Snapshot
 	// Guard returns what keeps a VM from running on two hosts in a migration, and, if

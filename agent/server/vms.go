@@ -9,6 +9,7 @@ import (
 	"headroom/agent/analysis"
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/internal/blocker"
 	"headroom/internal/names"
@@ -181,9 +182,22 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 	if cpu.Ready && cpu.Peak.Known() {
 		out.PeakP50Cores, out.PeakP90Cores = api.KnownOrNil(cpu.Peak[0]), api.KnownOrNil(cpu.Peak[2])
 	}
+	out.Control = describeControl(dom)
 	setFeatures(&out, v)
 	setUsage(&out, &v.Usage)
 	return out
+}
+
+func describeControl(dom *platform.Domain) *api.GuestControl {
+	if dom.Control.Tool == "" {
+		return nil
+	}
+
+	control := &api.GuestControl{Guest: dom.Control, IsUnderHA: dom.IsUnderHA, Hazard: dom.StopHazard}
+	if !dom.Persistent {
+		control.Hazard = "it is transient or ephemeral, so a stop would delete it"
+	}
+	return control
 }
 
 // setFeatures fills in the optional eBPF features.

@@ -24,10 +24,19 @@ func (v *Snapshot) DescribeMachine() packing.Machine {
 	return machine
 }
 
+// DescribeMachine adds the processor to that of the published snapshot.
+func (h *Host) DescribeMachine() packing.Machine {
+	machine := h.Published().DescribeMachine()
+	if info := h.Info(); info.CPUType != "" {
+		machine.CPUModel, machine.CPUType = info.CPUModel, info.CPUType
+	}
+	return machine
+}
+
 // DescribeHardware returns a host's own figures for the API; nil: they are not known.
 func DescribeHardware(m packing.Machine) *api.HostHardware {
 	if !m.IsKnown() {
 		return nil
 	}
-	return new(api.HostHardware(m))
+	return &api.HostHardware{Cores: m.Cores, Threads: m.Threads, VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB, MemoryUse: m.MemoryUse}
 }

@@ -56,6 +56,9 @@ func chooseAcknowledgement(subject string, problems []api.HealthProblem) api.Ack
 	if subject == "" && slices.ContainsFunc(problems, deaths.Covers) {
 		return deaths
 	}
+	if subject == api.ProblemGuestsLeftOff {
+		return api.Acknowledgement{Code: subject}
+	}
 	return api.Acknowledgement{Subject: subject}
 }
 

@@ -119,7 +119,13 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 	isOthers := func(r api.CheckedRule) bool { return id != "" && r.VM != id }
 	rows := slices.DeleteFunc(slices.Clone(report.Rules), func(r api.CheckedRule) bool { return isOthers(r) && !display.BindsVM(r.Rule, id, name) })
 	report.Rules = slices.DeleteFunc(report.Rules, isOthers)
-	return c.printResult(report, func(w *tabwriter.Writer) {
+
+	out := rulesOutput{RuleReport: report}
+	if len(rows) > 0 {
+		out.addBreaches(ctx, c.useClient(), id)
+	}
+
+	return c.printResult(out, func(w *tabwriter.Writer) {
 		if len(rows) == 0 {
 			cli.WriteRow(w, "There are no rules. `headroom rules add --help` shows how to add one.")
 		} else {
@@ -139,5 +145,6 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 		for _, why := range report.Silent {
 			cli.WriteRow(w, "Not listed: "+why)
 		}
+		out.writeBreaches(w)
 	})
 }

@@ -115,3 +115,6 @@ func (b Blocker) Describe() string {
 	}
 	return "cannot be migrated: " + b.String()
 }
+
+// ReplicationOutage is that of a guest none of whose replicas is recent.
+var ReplicationOutage = New(Held, "an outage of its replication")

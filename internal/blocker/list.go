@@ -135,3 +135,8 @@ func (l List) ToError(guestName string) error {
 	}
 	return errors.New(guestName + " " + l.Describe())
 }
+
+// LacksOnlyReplica reports whether the guest's disks count as local because its replication does not work.
+func (l List) LacksOnlyReplica() bool {
+	return l.Has(LocalDisks) && slices.Contains(l, ReplicationOutage)
+}

@@ -39,6 +39,8 @@ type Guest struct {
 	// Refusals are by node. Unwanted are the nodes that headroom's own rules forbid, which HA does not know.
 	Refusals map[string]Refusal
 	Unwanted []string
+	// Rivals and Companions are the running guests from which, and with which, those rules keep it.
+	Rivals, Companions []Relative
 
 	isStopped bool
 }
@@ -65,12 +67,15 @@ type Hazard struct {
 type Recovery struct {
 	Hazards   []Hazard
 	Crowdings []Crowding // at most one for each failed node
+	// Breaches are only set on request: see ListBreaches.
+	Breaches []Breach
 }
 
 // Add appends the findings of another cluster.
 func (r *Recovery) Add(other Recovery) {
 	r.Hazards = append(r.Hazards, other.Hazards...)
 	r.Crowdings = append(r.Crowdings, other.Crowdings...)
+	r.Breaches = append(r.Breaches, other.Breaches...)
 }
 
 func (c Cluster) findNode(name string) *Node {

@@ -16,19 +16,21 @@ const NamePrefix = "recover-"
 // restriction is a strict rule for some resources that have the same old rule.
 type restriction struct {
 	old       Rule
+	rule      Rule
 	nodes     string // such as "pve1:2,pve2:1"
 	staysAway bool
 	resources []ID
 }
 
-// ListCommands returns the commands that restrict the guests of some hazards to the nodes on which they can start.
-// The new rules include the present node with its priority, and so move nothing. A guest gets no rule while a node
-// that it may use is unchecked, because the rule would exclude that node for good.
-func (c Cluster) ListCommands(hazards []Hazard) []string {
-	restrictions := c.listRestrictions(hazards)
-	if len(restrictions) == 0 {
+// ListCommands returns the commands that restrict the guests of some hazards to the nodes on which they can start, and
+// those that prevent breaches. The new rules include the present node with its priority, and so move nothing. A guest
+// gets no rule while a node that it may use is unchecked, because the rule would exclude that node for good.
+func (c Cluster) ListCommands(found Recovery) []string {
+	if len(found.Hazards)+len(found.Breaches) == 0 {
 		return nil
 	}
+
+	restrictions := c.listRestrictions(found)
 
 	members, isTaken := map[string][]ID{}, map[string]bool{}
 	for _, n := range c {
@@ -41,7 +43,7 @@ func (c Cluster) ListCommands(hazards []Hazard) []string {
 	if c.hasGroups() {
 		return formatGroups(restrictions, isTaken)
 	}
-	return formatRules(restrictions, members, isTaken)
+	return append(formatRules(restrictions, members, isTaken), c.withRestrictions(restrictions).formatSeparations(isTaken)...)
 }
 
 // hasGroups is true throughout an upgrade to version 9. HA refuses to change rules while it has groups, and version 8 ignores rules.
@@ -49,13 +51,21 @@ func (c Cluster) hasGroups() bool {
 	return slices.ContainsFunc(c, func(n *Node) bool { return n.HasGroups })
 }
 
-func (c Cluster) listRestrictions(hazards []Hazard) (restrictions []*restriction) {
+func (c Cluster) listRestrictions(found Recovery) (restrictions []*restriction) {
+	hazards := slices.Clone(found.Hazards)
+	for _, b := range found.Breaches {
+		if b.Kind == OnForbiddenNode && !slices.Contains(b.Guest.Unwanted, b.From.Node) {
+			hazards = append(hazards, Hazard{Guest: b.Guest, From: b.From})
+		}
+	}
+
 	isHandled := map[ID]bool{}
-	for _, h := range hazards {
+	for k, h := range hazards {
 		if isHandled[h.Guest.ID] || h.IsUnchecked {
 			continue
 		}
-		nodes := c.restrictNodes(h.Guest, h.From)
+		rule := c.restrictNodes(h.Guest, h.From, k < len(found.Hazards))
+		nodes := formatNodes(rule.Priorities)
 		if nodes == "" {
 			continue
 		}
@@ -66,7 +76,7 @@ func (c Cluster) listRestrictions(hazards []Hazard) (restrictions []*restriction
 		})
 		if i < 0 {
 			i = len(restrictions)
-			restrictions = append(restrictions, &restriction{old: h.Guest.Rule, nodes: nodes, staysAway: staysAway})
+			restrictions = append(restrictions, &restriction{old: h.Guest.Rule, rule: rule, nodes: nodes, staysAway: staysAway})
 		}
 
 		// Stopped partners change their rule too, because HA refuses two rules among partners.
@@ -93,13 +103,13 @@ func (c Cluster) listPartners(g *Guest) (partners []*Guest, nodes []string) {
 	return partners, nodes
 }
 
-// restrictNodes returns the nodes of a strict rule for a guest and its partners; empty: no rule would let HA recover them,
-// or it would move one now.
-func (c Cluster) restrictNodes(g *Guest, from *Node) string {
+// restrictNodes returns a strict rule for a guest and its partners; zero: no rule would let HA recover them, or it would
+// move one now. With mayBreach, it names unwanted nodes if there are no others.
+func (c Cluster) restrictNodes(g *Guest, from *Node, mayBreach bool) Rule {
 	partners, occupied := c.listPartners(g)
 
 	if slices.ContainsFunc(partners, func(partner *Guest) bool { return c.hasUncheckedNode(partner, from) }) {
-		return ""
+		return Rule{}
 	}
 
 	safe := c.listCandidates(&g.Rule, from)
@@ -110,16 +120,20 @@ func (c Cluster) restrictNodes(g *Guest, from *Node) string {
 	}
 	wanted := slices.DeleteFunc(slices.Clone(safe), func(name string) bool { return slices.Contains(unwanted, name) })
 
+	if !mayBreach {
+		safe = nil
+	}
+
 	for _, nodes := range [][]string{wanted, safe} {
 		restricted := g.Resource
 		restricted.Rule = restricted.restrictRule(nodes, from)
 
 		movesPartner := slices.ContainsFunc(occupied, func(name string) bool { return restricted.Rule.findPriority(name) == unlisted })
 		if !movesPartner && len(restricted.ListChoices(from.Open, from.Node)) > 0 {
-			return formatNodes(restricted.Rule.Priorities)
+			return restricted.Rule
 		}
 	}
-	return ""
+	return Rule{}
 }
 
 // hasUncheckedNode reports whether it is unknown for an open node that a guest's rule allows whether the guest starts there.
@@ -186,13 +200,14 @@ func formatIDs(ids []ID) string {
 	return strings.Join(texts, ",")
 }
 
-// chooseName returns a name such as "recover-vm-100", which no rule has.
-func (r *restriction) chooseName(isTaken map[string]bool) string {
-	base := NamePrefix + strings.ReplaceAll(string(slices.Min(r.resources)), ":", "-")
+// chooseName returns a name such as "recover-vm-100", which no rule has, and notes it as taken.
+func chooseName(subject string, isTaken map[string]bool) string {
+	base := NamePrefix + strings.ReplaceAll(subject, ":", "-")
 	name := base
 	for i := 2; isTaken[name]; i++ {
 		name = fmt.Sprint(base, "-", i)
 	}
+	isTaken[name] = true
 	return name
 }
 
@@ -215,7 +230,7 @@ func formatRules(restrictions []*restriction, members map[string][]ID, isTaken m
 			continue
 		}
 
-		commands = append(commands, shell.Join("ha-manager", "rules", "add", "node-affinity", r.chooseName(isTaken),
+		commands = append(commands, shell.Join("ha-manager", "rules", "add", "node-affinity", chooseName(string(slices.Min(r.resources)), isTaken),
 			"--resources", formatIDs(r.resources), "--nodes", r.nodes, "--strict", "1"))
 	}
 	return commands
@@ -223,7 +238,7 @@ func formatRules(restrictions []*restriction, members map[string][]ID, isTaken m
 
 func formatGroups(restrictions []*restriction, isTaken map[string]bool) (commands []string) {
 	for _, r := range restrictions {
-		name := r.chooseName(isTaken)
+		name := chooseName(string(slices.Min(r.resources)), isTaken)
 		words := []string{"ha-manager", "groupadd", name, "--nodes", r.nodes, "--restricted", "1"}
 		if r.staysAway {
 			words = append(words, "--nofailback", "1")

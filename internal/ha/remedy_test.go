@@ -75,7 +75,7 @@ func TestCommands(t *testing.T) {
 		"no rule helps if negative affinity takes the safe nodes": {newCluster(nil,
 			Resource{ID: "vm:1", Apart: map[ID]string{"vm:2": "b", "vm:3": "c"}}), nil},
 	} {
-		got := c.cluster.ListCommands(c.cluster.CheckRecovery().Hazards)
+		got := c.cluster.ListCommands(c.cluster.CheckRecovery())
 		if strings.Join(got, "\n") != strings.Join(c.want, "\n") {
 			t.Errorf("%s:\n got %q\nwant %q", name, got, c.want)
 		}

@@ -12,6 +12,8 @@ type FailedHosts struct {
 	IDs []planner.HostID
 	// First is the host whose guests choose before equal ones if not all fit; empty: none.
 	First planner.HostID
+	// MayShare lets a guest of First start beside one that anti-affinity keeps apart from it, if it finds no other host.
+	MayShare bool
 	// Sent has the nodes to which some guests have gone, but which do not report them yet.
 	Sent map[planner.VMID]string
 }
@@ -55,6 +57,8 @@ func (c *Cluster) PredictFatesAfter(failed FailedHosts) []Fate {
 		for _, u := range settled.listUnmanagedUnits(h) {
 			if h.ID != failed.First {
 				u.turn = turnAfter
+			} else {
+				u.mayShare = failed.MayShare
 			}
 
 			units = append(units, u)
@@ -83,14 +87,15 @@ func (c *Cluster) listHeldFates(lost *host, sent map[planner.VMID]string) (fates
 
 // hasUsableSlot checks again, because rules change, and the platform starts and migrates guests without asking.
 func (c *Cluster) hasUsableSlot(h *host, vm *VM) bool {
-	if h.FindRestartSlot(vm) == nil {
+	slot := h.FindRestartSlot(vm)
+	if slot == nil {
 		return false
 	}
 
 	need := new(vm.NewRestartSlot()).asNeed(c.now)
 	h = newHost(h.withoutRestartSlot(vm), c.speed, c.now)
 
-	return h.hasMemoryFor(&need) && h.whyUnfit(&need, &c.policy)+h.findAntiAffineVM(&need) == ""
+	return h.hasMemoryFor(&need) && h.whyUnfit(&need, &c.policy)+slot.findRival(h, &need) == ""
 }
 
 // receivePlaced lets the guests that are held or sent count at their new hosts, in place of their slots.

@@ -41,6 +41,8 @@ type Reservation struct {
 	Until  time.Time      `json:"until"`
 	By     planner.HostID `json:"by"` // the host on which it was ordered
 	Reason string         `json:"reason,omitempty"`
+	// MayShare lets the guest of a slot for a restart break anti-affinity.
+	MayShare bool `json:"may_share,omitempty"`
 	// Shares is only set in a slot that guests of a failed host share. Need has their sum.
 	Shares SlotShares `json:"shares,omitempty"`
 }
@@ -183,7 +185,7 @@ func (o *Reservation) WhyRefused(h planner.Host, others []Reservation, p planner
 	there := newHost(NewHostReport(WithReservations(h, others, now), others, p, now), h.CoreSpeed, now)
 	n := o.asNeed(now)
 	// A drain ends, and a reservation may come later.
-	if why := cmp.Or(there.whyUnfit(&n, &p), there.findAntiAffineVM(&n)); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) {
+	if why := cmp.Or(there.whyUnfit(&n, &p), o.findRival(there, &n)); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) {
 		return why
 	}
 	if !there.hasMemoryFor(&n) {
@@ -196,6 +198,14 @@ func (o *Reservation) WhyRefused(h planner.Host, others []Reservation, p planner
 		return whyTooFewCores(o.Cores, there.load.Limits[units.CPU]-o.mostHeldMeanwhile(others))
 	}
 	return there.withIsolatedCores([]*planner.Need{&n}).whyNoCoresForSlot(o.Cores)
+}
+
+// findRival says which VM of a host must not share it with the need of the hold; empty: none.
+func (o *Reservation) findRival(h *host, n *planner.Need) string {
+	if o.MayShare && o.IsForRestart() {
+		return ""
+	}
+	return h.findAntiAffineVM(n)
 }
 
 // newUnit returns a unit for the need of the hold. The VM of a slot stays when the hold is over.

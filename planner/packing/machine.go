@@ -13,6 +13,9 @@ type Machine struct {
 	MemoryMiB float64 `json:"memory_mib"`
 	// MemoryUse is the share of MemoryMiB that is in use, also by the host itself.
 	MemoryUse float64 `json:"memory_use"`
+	// CPUModel and CPUType are as in platform.HostInfo, if that has a type.
+	CPUModel string `json:"cpu_model,omitempty"`
+	CPUType  string `json:"cpu_type,omitempty"`
 }
 
 // IsKnown is false for missing or impossible figures.

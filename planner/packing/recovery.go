@@ -32,13 +32,14 @@ func (c *Cluster) CheckRecovery() (recovery ha.Recovery) {
 	return recovery
 }
 
-// AdviseOnRecovery is CheckRecovery with the cures of the crowdings, and with the commands that prevent the hazards.
+// AdviseOnRecovery is CheckRecovery with the breaches, the cures of the crowdings, and the commands that prevent the rest.
 func (c *Cluster) AdviseOnRecovery() (recovery ha.Recovery, commands []string) {
 	for _, managed := range c.listHAClusters() {
 		found := managed.CheckRecovery()
+		found.Breaches = managed.ListBreaches()
 		managed.AddCures(&found)
 		recovery.Add(found)
-		commands = append(commands, managed.ListCommands(found.Hazards)...)
+		commands = append(commands, managed.ListCommands(found)...)
 	}
 	return recovery, commands
 }
@@ -85,11 +86,15 @@ func (c *Cluster) newHACluster(hosts []*host) (cluster ha.Cluster) {
 		refusals = c.checkStarts(resources)
 	}
 
+	relatives := newRelatives(hosts)
+
 	for _, h := range hosts {
 		node := c.newHANode(h)
 		for i := range h.VMs {
 			if vm := &h.VMs[i]; vm.HA != nil {
-				node.Guests = append(node.Guests, c.newHAGuest(vm, hosts, refusals[0], nodes))
+				guest := c.newHAGuest(vm, hosts, refusals[0], nodes)
+				guest.Rivals, guest.Companions = relatives.find(&vm.Need, h)
+				node.Guests = append(node.Guests, guest)
 				refusals = refusals[1:]
 			} else {
 				node.Others = append(node.Others, vm.findConfiguredSize())
@@ -171,8 +176,14 @@ func (c *Cluster) newHAGuest(vm *VM, hosts []*host, refusals map[planner.HostID]
 	return g
 }
 
+// isForbiddenByTags ignores a pin to the present host, which only forbids migrations.
 func (h *host) isForbiddenByTags(n *planner.Need, p *planner.Policy) bool {
-	return len(n.Hosts) > 0 && len(h.rules.Refusals(&planner.Need{VM: n.VM, Rules: planner.Rules{Hosts: n.Hosts}}, *p)) > 0
+	rules := planner.Rules{Hosts: n.Hosts}
+	if n.Pin != planner.PinHere {
+		rules.Pin = n.Pin
+	}
+
+	return len(rules.Hosts)+len(rules.Pin) > 0 && len(h.rules.Refusals(&planner.Need{VM: n.VM, Rules: rules}, *p)) > 0
 }
 
 // indexHANodes returns the hosts by their names in HA.

@@ -235,8 +235,8 @@ func (s *HostReport) closeIfExhausted(h *planner.Host) {
 }
 
 func (s *HostReport) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
-	out := VM{Need: RequirementsOf(vm), Stays: vm.FindBlockers(blocker.Failover).FormatFirst(), Assumed: vm.Assumed != "" || vm.Suspended,
-		Days: len(d[units.CPU].History) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm), Backup: vm.Backup}
+	out := VM{Need: RequirementsOf(vm), Stays: whyNoFailover(vm), Assumed: vm.Assumed != "" || vm.Suspended,
+		Days: len(d[units.CPU].History) / daySteps, Home: vm.Home.FindDrained(), Devices: DevicesOf(vm), Backup: vm.Backup}
 	out.MayStay = vm.Home.MayStay
 	out.Resident, out.HasAutoBalloon = vm.Resident, vm.HasAutoBalloon
 	out.IsHeldForTerraform = vm.Blockers.Has(blocker.Terraform)
@@ -256,9 +256,19 @@ func (s *HostReport) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM
 	return out
 }
 
+// whyNoFailover replaces the remedy for local disks, which is about migrations.
+func whyNoFailover(vm *planner.VM) string {
+	blockers := vm.FindBlockers(blocker.Failover)
+	if len(blockers) > 0 && blockers[0].Code == blocker.LocalDisks && !vm.Blockers.LacksOnlyReplica() {
+		return blockers[0].WithRemedy("put it on shared or replicated storage").String()
+	}
+
+	return blockers.FormatFirst()
+}
+
 // describeArrival describes a VM that has a lease. A drain of this host has to move it on.
 func describeArrival(n *planner.Need, now time.Time) VM {
-	out := VM{Need: WithoutForecasts(n), Arrives: true, Assumed: true, Home: n.Home.Host,
+	out := VM{Need: WithoutForecasts(n), Arrives: true, Assumed: true, Home: n.Home.FindDrained(),
 		Devices: &Devices{CPUModel: n.CPUModel, Hardware: n.Hardware, Disks: n.Disks}}
 	out.Need.Profile = planner.NewProfile(now, n.Scenarios(now))
 	return out
@@ -266,7 +276,7 @@ func describeArrival(n *planner.Need, now time.Time) VM {
 
 // NewOfflineVM describes a shut-off guest, for the sheet from which its host plans a drain.
 func NewOfflineVM(guest *planner.VM, now time.Time) VM {
-	out := VM{Need: RequirementsOf(guest), Home: guest.Home.Host, Devices: DevicesOf(guest), Backup: guest.Backup}
+	out := VM{Need: RequirementsOf(guest), Home: guest.Home.FindDrained(), Devices: DevicesOf(guest), Backup: guest.Backup}
 	out.Devices.CPUModel = ""
 	if place := guest.Place; place != nil {
 		out.Need.UsualHours, out.Need.UsualMemory = &place.Hours, planner.MiB(place.MemoryMiB)

@@ -70,6 +70,7 @@ var methods = []method{
 	{"GET /cluster/ha/status/manager_status", "Sys.Audit", (*Cluster).getManagerStatus},
 	{"GET /cluster/ha/rules", "Sys.Audit", (*Cluster).listRules},
 	{"GET /nodes/{node}/capabilities/qemu/migration", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{"has-dbus-vmstate": true}, nil }},
+	{"GET /nodes/{node}/capabilities/qemu/machines", "", (*Cluster).listMachineTypes},
 	{"GET /nodes/{node}/tasks", "", (*Cluster).listTasks},
 	{"GET /cluster/tasks", "", (*Cluster).listClusterTasks},
 	{"GET /nodes/{node}/tasks/{upid}/log", "", (*Cluster).getLog},

@@ -77,6 +77,19 @@ func TestFailoverNeedsABootAndADrainAMigration(t *testing.T) {
 	}
 }
 
+func TestCommonCPUTypeIsAdvisedOnlyIfItFreesAGuest(t *testing.T) {
+	for cpuType, want := range map[string]string{
+		"host":      "&{x86-64-v3 [pve1] [web] [pvesh set /nodes/pve1/qemu/100/config --cpu x86-64-v3]}",
+		"x86-64-v3": "<nil>",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			if got := fmt.Sprint(assessVMOnNewerNode(t, "cpu", cpuType).Capacity.CPUType); got != want {
+				t.Errorf("%s: %s, want %s", cpuType, got, want)
+			}
+		})
+	}
+}
+
 // Proxmox VE counts the vCPUs that could be plugged in, and its own check of a migration does not compare them.
 func TestNodeNeedsAsManyCPUsAsTheVM(t *testing.T) {
 	for sockets, wantsFit := range map[int]bool{1: true, 2: false} {

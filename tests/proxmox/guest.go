@@ -32,6 +32,10 @@ type guest struct {
 	pool        string
 
 	haState string // "": it is not under HA
+	// isIgnored is true for a resource that HA leaves alone. Its haState is then empty.
+	isIgnored bool
+	// refusesShutdown means that it does not react to the power button.
+	refusesShutdown bool
 	// haTarget is the node to which HA is migrating it.
 	haTarget string
 	// isRestarting is true while HA has a container shut down for a migration, and after the failure of its node.

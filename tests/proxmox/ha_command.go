@@ -56,6 +56,39 @@ func copyHAOptions(to object, options map[string]string) {
 func (c *Cluster) addNodeAffinity(call toolCall) error { return c.saveRule(call, true) }
 func (c *Cluster) setNodeAffinity(call toolCall) error { return c.saveRule(call, false) }
 
+func (c *Cluster) removeRule(call toolCall) error {
+	i := slices.IndexFunc(c.rules, func(rule object) bool { return rule["rule"] == call.arguments[0] })
+	if i < 0 {
+		return fmt.Errorf("no such ha rule '%s'", call.arguments[0])
+	}
+
+	c.rules = slices.Delete(c.rules, i, i+1)
+	return nil
+}
+
+// addNegativeAffinity has the feasibility checks of PVE/HA/Rules.pm and Rules/ResourceAffinity.pm.
+func (c *Cluster) addNegativeAffinity(call toolCall) error {
+	rule := object{"rule": call.arguments[0], "type": "resource-affinity"}
+	copyHAOptions(rule, call.options)
+
+	members := listMembers(rule)
+	isTaken := slices.ContainsFunc(c.rules, func(other object) bool { return other["rule"] == rule["rule"] })
+	if isTaken || rule["affinity"] != "negative" || len(members) < 2 || len(members) > len(c.nodes) {
+		return fmt.Errorf("rule '%s' is invalid", rule["rule"])
+	}
+
+	c.rules = append(c.rules, rule)
+	for _, other := range c.rules {
+		if other["type"] != "node-affinity" {
+			continue
+		}
+		if err := c.checkRule(other); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *Cluster) saveRule(call toolCall, isNew bool) error {
 	name := call.arguments[0]
 	i := slices.IndexFunc(c.rules, func(rule object) bool { return rule["rule"] == name })

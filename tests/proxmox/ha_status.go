@@ -52,6 +52,11 @@ func (c *Cluster) getHAStatus(r *request) (any, error) {
 	for _, g := range services {
 		out = append(out, c.describeService(g))
 	}
+	for _, g := range c.listAll() {
+		if sid := g.serviceID(); g.isIgnored {
+			out = append(out, object{"id": "service:" + sid, "type": "service", "sid": sid, "node": g.node, "state": "ignored", "request_state": "ignored"})
+		}
+	}
 	return out, nil
 }
 

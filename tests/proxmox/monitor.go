@@ -3,6 +3,7 @@ package proxmox
 import (
 	"cmp"
 	"maps"
+	"strings"
 	"time"
 )
 
@@ -18,6 +19,7 @@ func (c *Cluster) describeFully(g *guest) object {
 		return out
 	}
 	out["running-qemu"] = qemuVersions[c.version]
+	out["running-machine"] = "pc-i440fx-" + c.findMachineVersion(g.node) + "+pve0"
 	memory := g.memoryMiB << 20
 	balloon := object{"actual": memory, "max_mem": memory}
 	if !g.isPaused && g.config["balloon"] != 0 {
@@ -53,4 +55,21 @@ func (g *guest) monitorState() string {
 		return "paused"
 	}
 	return "running"
+}
+
+// findMachineVersion returns the latest one of a node's QEMU. The mock's VMs always run with that of their node.
+func (c *Cluster) findMachineVersion(node string) string {
+	return cmp.Or(c.hardware[node].machineVersion, strings.TrimSuffix(qemuVersions[c.version], ".0"))
+}
+
+// listMachineTypes follows PVE/API2/Qemu/Machine.pm.
+func (c *Cluster) listMachineTypes(r *request) (any, error) {
+	var types []object
+	for _, version := range []string{"9.2", "10.0", "11.0"} {
+		types = append(types, object{"id": "pc-i440fx-" + version, "type": "i440fx", "version": version})
+		if version == c.findMachineVersion(r.PathValue("node")) {
+			break
+		}
+	}
+	return types, nil
 }

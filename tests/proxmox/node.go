@@ -14,6 +14,8 @@ var auditorRights = []string{"Sys.Audit", "VM.Audit", "Datastore.Audit", "SDN.Au
 
 // hardware is what the API shows of a node's machine.
 type hardware struct {
+	// machineVersion is the latest one of its QEMU; empty: the usual one.
+	machineVersion         string
 	cores, threads         int
 	memoryMiB, zfsCacheMiB int
 	isAMD, lacksBridge     bool
@@ -82,7 +84,8 @@ func (c *Cluster) getNodeStatus(r *request) (any, error) {
 		usedMiB += g.usedMiB - g.mergedMiB
 		mergedMiB += g.mergedMiB
 	}
-	cpu := object{"model": "Intel(R) Xeon(R) Gold 6326 CPU @ 2.90GHz", "flags": "fpu nx pni ssse3 aes avx avx2 vmx", "mhz": "2900.000",
+	const flags = "fpu nx pni ssse3 sse4_1 sse4_2 popcnt aes abm avx avx2 bmi1 bmi2 f16c fma movbe xsave vmx"
+	cpu := object{"model": "Intel(R) Xeon(R) Gold 6326 CPU @ 2.90GHz", "flags": flags, "mhz": "2900.000",
 		"sockets": 1, "cores": h.cores, "cpus": h.threads}
 	if h.isAMD {
 		cpu["model"] = "AMD EPYC 7313 16-Core Processor"

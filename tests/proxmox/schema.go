@@ -25,7 +25,8 @@ type parameter struct {
 // beyondSchema are the methods that the driver uses and that an extract of the API may lack. They take
 // no parameter.
 var beyondSchema = []string{"GET /nodes/{node}/config",
-	"GET /cluster/replication", "GET /storage", "GET /nodes/{node}/capabilities/qemu/migration"}
+	"GET /cluster/replication", "GET /storage", "GET /nodes/{node}/capabilities/qemu/migration",
+	"GET /nodes/{node}/capabilities/qemu/machines"}
 
 // knownParameters has methods that may be missing in an extract too. Their parameters are then checked against this list.
 var knownParameters = map[string][]string{

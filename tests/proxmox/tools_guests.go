@@ -16,6 +16,7 @@ import (
 var guestTools = []tool{
 	{"qm create", 1, newLockedTool((*Cluster).createVM)},
 	{"qm start", 1, (*Nodes).startGuest},
+	{"qm status", 1, newLockedTool((*Cluster).showStatus)},
 	{"qm stop", 1, onGuest(stopGuest)},
 	{"qm destroy", 1, onGuest(destroyGuest)},
 	{"qm set", 1, onGuest(setOptions)},
@@ -167,6 +168,19 @@ func (n *Nodes) startGuest(call toolCall) (string, error) {
 	}
 
 	return "", err
+}
+
+func (c *Cluster) showStatus(call toolCall) (string, error) {
+	g, err := c.findOwnGuest(call)
+	if err != nil {
+		return "", err
+	}
+
+	if g.process == nil {
+		return "status: stopped\n", nil
+	}
+
+	return "status: running\n", nil
 }
 
 func stopGuest(c *Cluster, g *guest, _ toolCall) error {

@@ -3,6 +3,7 @@ package proxmox
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // haCommand is a command of ha-manager, as PVE/CLI/ha_manager.pm has it.
@@ -21,8 +22,10 @@ var haCommands = []haCommand{
 	{"ha-manager crm-command node-maintenance", 2, (*Cluster).queueMaintenance},
 
 	{"ha-manager groupadd", 1, onVersion(8, (*Cluster).addGroup)},
-	{"ha-manager set", 1, onVersion(8, (*Cluster).setGroup)},
+	{"ha-manager set", 1, (*Cluster).setService},
 	{"ha-manager rules add node-affinity", 1, onVersion(9, (*Cluster).addNodeAffinity)},
+	{"ha-manager rules add resource-affinity", 1, onVersion(9, (*Cluster).addNegativeAffinity)},
+	{"ha-manager rules remove", 1, onVersion(9, (*Cluster).removeRule)},
 	{"ha-manager rules set node-affinity", 1, onVersion(9, (*Cluster).setNodeAffinity)},
 }
 
@@ -58,6 +61,18 @@ func onService(change func(*Cluster, *guest)) haChange {
 
 		return fmt.Errorf("no such resource '%s'", call.arguments[0])
 	}
+}
+
+// setService knows the option group, and the states "ignored" and "started".
+func (c *Cluster) setService(call toolCall) error {
+	state := call.options["state"]
+	if state == "" {
+		return onVersion(8, (*Cluster).setGroup)(c, call)
+	}
+
+	return onService(func(_ *Cluster, g *guest) {
+		g.isIgnored, g.haState = state == "ignored", strings.TrimPrefix(state, "ignored")
+	})(c, call)
 }
 
 func addService(_ *Cluster, g *guest) { g.haState = g.requestedState() }

@@ -2,7 +2,10 @@ package hypervisor
 
 import (
 	"encoding/xml"
+	"slices"
 	"strings"
+
+	"libvirt.org/go/libvirtxml"
 
 	"headroom/agent/platform"
 	"headroom/internal/shell"
@@ -45,4 +48,17 @@ func checkPersistent(d *platform.Domain) {
 			"if no other program manages it, make it persistent with " +
 			"`virsh dumpxml --inactive --security-info " + shell.QuoteGuest(d.Name, d.ID) + " | virsh define /dev/stdin`")
 	}
+}
+
+// whyNoStop returns platform.Domain.StopHazard.
+func whyNoStop(x *libvirtxml.Domain) string {
+	if x.Metadata != nil && managerOf(x.Metadata.XML) != "" {
+		return managerOf(x.Metadata.XML) + " manages it"
+	}
+
+	isTransient := func(disk libvirtxml.DomainDisk) bool { return disk.Transient != nil }
+	if x.Devices != nil && slices.ContainsFunc(x.Devices.Disks, isTransient) {
+		return "it has a transient disk, so a stop discards what was written"
+	}
+	return ""
 }

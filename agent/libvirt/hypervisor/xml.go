@@ -13,6 +13,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/rules"
 	"headroom/internal/blocker"
+	"headroom/internal/guestcmd"
 	"headroom/internal/guestspec"
 )
 
@@ -27,6 +28,7 @@ func parseDomain(text string) (platform.Domain, error) {
 		return platform.Domain{}, fmt.Errorf("parse domain: %w", err)
 	}
 	d := platform.Domain{ID: x.UUID, Name: x.Name}
+	d.Control, d.StopHazard = guestcmd.Guest{Tool: guestcmd.Virsh, Reference: x.UUID}, whyNoStop(&x)
 	if x.VCPU != nil {
 		d.VCPUs = int(x.VCPU.Value)
 		if x.VCPU.Current > 0 {

@@ -159,6 +159,10 @@ func shortenForHeadline(c *api.Cluster, p api.HealthProblem) api.HealthProblem {
 func adviseOnMissingHost(c *api.Capacity) string {
 	host := c.Silent[0].Host
 
+	if c.Silent[0].Reason == api.MissingMaintenance {
+		return "When " + host + " is back from its maintenance, run `headroom undrain --return` on it. " + judgeRemainingHosts(c)
+	}
+
 	i := slices.IndexFunc(c.Failures, func(f api.HostFailure) bool { return f.Host == host && f.Cause.IsProven() })
 	if i < 0 {
 		return "Find out why " + host + " is missing, and check again."
@@ -198,4 +202,18 @@ func DescribeLostGuest(failures []api.HostFailure, word string) string {
 	}
 
 	return ""
+}
+
+// judgeRemainingHosts is for a cluster whose missing host was drained, and so has no guests.
+func judgeRemainingHosts(c *api.Capacity) string {
+	isShort := func(l api.Loss) bool { return !l.Fits || len(l.Endangered) > 0 || l.Overfilled != nil }
+
+	switch {
+	case slices.ContainsFunc(c.Silent, func(h api.SilentHost) bool { return h.Reason != api.MissingMaintenance }):
+		return "Find out why the other hosts are missing."
+	case slices.ContainsFunc(c.Hosts, isShort) || len(c.NeededForQuorum) > 0:
+		return "Until then, the other hosts cannot tolerate a further failure."
+	}
+
+	return "Until then, the other hosts have the capacity for a further failure."
 }

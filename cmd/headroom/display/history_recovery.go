@@ -11,26 +11,60 @@ import (
 	"headroom/internal/units"
 )
 
-// ListUnquotedCommands returns HA's commands unless the next steps have them.
-func ListUnquotedCommands(c *api.Capacity) []string {
-	if len(c.HACommands) == 1 {
-		return nil
+// ListUnquotedCommands returns the commands that the next steps only refer to.
+func ListUnquotedCommands(c *api.Capacity) (commands []string) {
+	if len(c.HACommands) > 1 {
+		commands = c.HACommands
 	}
-	return c.HACommands
+	if c.CPUType != nil && len(c.CPUType.Commands) > 1 {
+		return slices.Concat(commands, c.CPUType.Commands)
+	}
+	return commands
 }
 
+// AdviseOnBreaches is for those that no printed command prevents.
+const AdviseOnBreaches = "HA does not know headroom's rules. Give it rules of its own, add a node, or take the guests out of HA."
+
 func (o *Overview) addRecoverySteps(c *api.Capacity) {
-	switch {
-	case len(c.HACommands) > 1:
-		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start, with the commands below. They migrate nothing.")
-	case len(c.HACommands) == 1:
-		o.addStep(urgentFailover, "Keep HA from the nodes on which a guest cannot start. This migrates nothing: `"+c.HACommands[0]+"`")
-	case slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return len(l.ListEndangered()) > 0 }) && len(c.Silent) == 0:
-		o.addStep(urgentFailover, "Change HA's rules, or give the nodes what they lack, so that each guest can start on all nodes that HA may choose.")
+	isEndangered := slices.ContainsFunc(c.Hosts, func(l api.Loss) bool { return len(l.ListEndangered()) > 0 })
+
+	purpose := "Keep HA from the nodes on which a guest cannot start"
+	if len(c.RuleBreaches) > 0 && isEndangered {
+		purpose += ", or must not run"
+	} else if len(c.RuleBreaches) > 0 {
+		purpose = "Keep HA from the nodes on which a guest must not run"
 	}
 
+	switch {
+	case len(c.HACommands) > 1:
+		o.addStep(urgentFailover, purpose+", with the commands below. They migrate nothing.")
+	case len(c.HACommands) == 1:
+		o.addStep(urgentFailover, purpose+". This migrates nothing: `"+c.HACommands[0]+"`")
+	case len(c.Silent) > 0:
+	case isEndangered:
+		o.addStep(urgentFailover, "Change HA's rules, or give the nodes what they lack, so that each guest can start on all nodes that HA may choose.")
+	case len(c.RuleBreaches) > 0:
+		o.addStep(urgentFailover, AdviseOnBreaches)
+	}
+
+	o.addCPUTypeStep(c.CPUType)
 	o.addAgentStep(c)
 	o.addCrowdingSteps(c)
+}
+
+func (o *Overview) addCPUTypeStep(t *api.CommonCPUType) {
+	if t == nil || len(t.Commands) == 0 {
+		return
+	}
+
+	step := "Give " + names.ListFew(t.Guests) + " the CPU type " + t.Name + ", the best that all nodes have. " +
+		"It lacks nested virtualization, and applies after a shutdown and a start"
+
+	if len(t.Commands) == 1 {
+		o.addStep(urgentGrowth, step+": `"+t.Commands[0]+"`")
+	} else {
+		o.addStep(urgentGrowth, step+". The commands are below.")
+	}
 }
 
 // addAgentStep is for the nodes that HA may choose, and on which headroom is not installed.
@@ -75,7 +109,7 @@ func (r *Report) addRecoveryTables(c *api.Capacity, rows int) {
 		}
 	}
 
-	commands := Table{Title: "HA rules that keep guests from the nodes on which they cannot start", Head: []string{"Run in this order, on any node"}}
+	commands := Table{Title: "Commands of the next steps", Head: []string{"Run in this order, on any node"}}
 	for _, command := range ListUnquotedCommands(c) {
 		commands.addRow("", command)
 	}

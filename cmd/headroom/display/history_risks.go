@@ -73,7 +73,7 @@ func (w riskWriter) findProblem(c api.VerdictCause) (api.HealthProblem, bool) {
 }
 
 func (w riskWriter) describeFaults(faults []api.VerdictCause) []string {
-	var problems, failover, storages, others []string
+	var problems, failover, breaches, storages, others []string
 	for _, c := range faults {
 		p, isProblem := w.findProblem(c)
 		switch {
@@ -81,6 +81,8 @@ func (w riskWriter) describeFaults(faults []api.VerdictCause) []string {
 			problems = append(problems, fmt.Sprintf("Open problem (%s): %s.", p.Severity, DescribeProblem(p)))
 		case c.Code == api.CauseFailoverLost:
 			failover = append(failover, c.Text)
+		case c.Code == api.CauseRuleUnknownToHA:
+			breaches = append(breaches, c.Text)
 		case c.Code == api.CauseStorageSpaceLow || c.Code == api.CauseStorageUnmeasured:
 			storages = append(storages, c.Text)
 		default:
@@ -88,6 +90,7 @@ func (w riskWriter) describeFaults(faults []api.VerdictCause) []string {
 		}
 	}
 	return slices.Concat(limitLines(problems, maxProblemLines, "Further open problems"), failover,
+		limitLines(breaches, maxProblemLines, "Further rules that HA may break, which `headroom rules` lists"),
 		limitLines(storages, maxStorageLines, "Further storage problems"), others)
 }
 

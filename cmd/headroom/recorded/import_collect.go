@@ -75,6 +75,11 @@ func (p *historyDemand) findVMs(name string) []int {
 	if i := slices.IndexFunc(p.vms, func(v api.VM) bool { return name == "'"+v.Name }); i >= 0 { // see formatCSVText
 		name = p.vms[i].Name
 	}
+	if kind, vmid, _ := strings.Cut(name, "/"); (kind == "qemu" || kind == "lxc") && vmid != "" { // an ID of Proxmox VE's API
+		if i := slices.IndexFunc(p.vms, func(v api.VM) bool { return v.VMID == vmid }); i >= 0 {
+			return []int{i}
+		}
+	}
 	return names.Find(p.vms, name, func(v *api.VM) (string, string) { return v.Name, v.ID })
 }
 

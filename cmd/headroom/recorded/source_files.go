@@ -93,7 +93,7 @@ func readTables(paths []string, o series.Options, use func(series.Value) error) 
 	if len(stopped) > 0 {
 		notes = append(notes, "Skipped VMs that were not running: "+listFew(stopped)+".")
 	}
-	return notes, namesakes.compareParts(readFile)
+	return append(notes, namesakes.warnOfSpellings()...), namesakes.compareParts(readFile)
 }
 
 // addNewNotes adds those notes of a file that no other had. A warning names the file.

@@ -109,6 +109,32 @@ func (c *namesakeCheck) addFile(path string) func(series.Value) {
 	return func(v series.Value) { f.findPart(v).period.Add(v.At) }
 }
 
+// warnOfSpellings names the VMs whose names differ only in case. Some platforms allow that, so they are not merged.
+func (c *namesakeCheck) warnOfSpellings() []string {
+	first := map[string]string{}
+
+	var pairs []string
+
+	for _, f := range c.files {
+		for _, name := range slices.Sorted(maps.Keys(f.names)) {
+			key := strings.ToLower(name)
+			first[key] = cmp.Or(first[key], name)
+
+			if pair := first[key] + "/" + name; first[key] != name {
+				pairs = append(pairs, pair)
+			}
+		}
+	}
+
+	if len(pairs) == 0 {
+		return nil
+	}
+
+	slices.Sort(pairs)
+
+	return []string{"Warning: names that differ only in case are separate series: " + listFew(slices.Compact(pairs)) + "."}
+}
+
 // fileReader calls use for each value of a file.
 type fileReader func(path string, use func(series.Value) error) (notes []string, err error)
 

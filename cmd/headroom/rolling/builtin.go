@@ -127,7 +127,7 @@ func (c *Conductor) listCommands(state apt.State) []string {
 	upgrade, _ := apt.Change{Kind: apt.Upgrade}.FormatCommands()
 	commands = slices.Concat(commands, []string{apt.Simulate, upgrade}, releases)
 	if c.Reboots {
-		commands = append(commands, apt.Reboot+"  # if the system asks for it, or has a new kernel")
+		commands = append(commands, apt.Reboot+"  # if the system asks for it, or has a new kernel or microcode")
 	}
 
 	return append(commands, restorations...)
@@ -247,6 +247,10 @@ func (c *Conductor) upgradeHost(ctx context.Context, h *HostRecord) error {
 func (c *Conductor) rebootIfNeeded(ctx context.Context, h *HostRecord) error {
 	condition, err := c.reachHost(h).ReadCondition(ctx)
 
+	if condition.FutileReason != "" {
+		c.report(h.Name, fmt.Sprintf("no second reboot, although %.200s: the last one has not changed that", condition.FutileReason))
+	}
+
 	switch reason := condition.RebootReason; {
 	case err != nil:
 		return err
@@ -256,7 +260,7 @@ func (c *Conductor) rebootIfNeeded(ctx context.Context, h *HostRecord) error {
 	case !c.Reboots:
 		h.Reboot = RebootWithheld
 	default:
-		return c.orderReboot(ctx, h, reason)
+		return c.orderReboot(ctx, h, condition)
 	}
 
 	h.RunsOldCeph = condition.RunsOldCeph && h.Reboot == RebootNeedless
@@ -293,8 +297,8 @@ func (c *Conductor) checkFailedUpgrade(ctx context.Context, h *HostRecord) error
 }
 
 // orderReboot repeats the last check, because the upgrade has taken time, and has restarted daemons.
-func (c *Conductor) orderReboot(ctx context.Context, h *HostRecord, reason string) error {
-	c.report(h.Name, fmt.Sprintf("it needs a reboot: %.200s", reason))
+func (c *Conductor) orderReboot(ctx context.Context, h *HostRecord, condition apt.Condition) error {
+	c.report(h.Name, fmt.Sprintf("it needs a reboot: %.200s", condition.RebootReason))
 
 	err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
 		if err := c.checkGates(ctx, h); err != nil {
@@ -305,6 +309,10 @@ func (c *Conductor) orderReboot(ctx context.Context, h *HostRecord, reason strin
 	})
 	if err != nil {
 		return err
+	}
+
+	if err := c.reachHost(h).NoteReboot(ctx, condition); err != nil {
+		return fmt.Errorf("note the cause of the reboot: %w", err)
 	}
 
 	if err := c.runOnHost(ctx, h, apt.Reboot); err != nil {

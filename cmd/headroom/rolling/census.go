@@ -158,7 +158,7 @@ func (s *census) checkVMsRun(ctx context.Context) error {
 	var missing []string
 	isOverdue := false
 	for _, vm := range s.host.VMs {
-		if search := s.searches[vm.key()]; search != nil && !vm.isIn(s.excused) && !vm.matchesAny(s.conductor.AllowedStopped) {
+		if search := s.searches[vm.key()]; search != nil && !vm.isIn(s.excused) && !s.host.hasStopped(vm) && !vm.matchesAny(s.conductor.AllowedStopped) {
 			missing = append(missing, vm.Name)
 			isOverdue = isOverdue || search.isOverdue
 		}
@@ -200,7 +200,7 @@ func (s *census) updateSearches(running []VMRecord, lacksList bool) {
 // forgetShutDown stops looking for the VMs that their owners have shut down. Those that Options.Before may stop must run again.
 func (s *census) forgetShutDown(found guests) {
 	s.host.VMs = slices.DeleteFunc(s.host.VMs, func(vm VMRecord) bool {
-		if vm.isAmong(found.running) || !found.wasShutDown[vm.Name] || vm.isIn(s.host.Staying) {
+		if vm.isAmong(found.running) || !found.wasShutDown[vm.Name] || vm.isIn(s.host.Staying) || s.host.hasStopped(vm) {
 			return false
 		}
 		s.conductor.report(s.host.Name, vm.Name+" has been shut down, and stays off")
@@ -249,6 +249,8 @@ func (s *census) isDeleted(ctx context.Context, vm VMRecord, hosts []api.Member)
 type guests struct {
 	hosts   []api.Member // that have answered
 	running []VMRecord
+	// hostOf has the host of each running guest, by its ID.
+	hostOf map[string]string
 	// wasShutDown is true for a name if all hosts that define it say so.
 	wasShutDown map[string]bool
 }
@@ -256,7 +258,7 @@ type guests struct {
 // findGuests asks all hosts that are awake, also skipped ones. The error names one that has no list.
 func (c *Conductor) findGuests(ctx context.Context) (guests, error) {
 	var mu sync.Mutex
-	found := guests{wasShutDown: map[string]bool{}}
+	found := guests{hostOf: map[string]string{}, wasShutDown: map[string]bool{}}
 	awake := slices.DeleteFunc(slices.Clone(c.members), func(m api.Member) bool { return m.State.IsAsleep() })
 	errs := c.askEach(awake, func(m api.Member, client *api.Client) error {
 		status, statusErr := client.Status(ctx)
@@ -268,6 +270,9 @@ func (c *Conductor) findGuests(ctx context.Context) (guests, error) {
 		defer mu.Unlock()
 		found.hosts = append(found.hosts, m)
 		found.running = append(found.running, vms...)
+		for _, vm := range vms {
+			found.hostOf[vm.ID] = m.Name
+		}
 		for _, guest := range cmp.Or(status.Drain.Others, &api.OtherGuests{}).ShutOff {
 			earlier, isKnown := found.wasShutDown[guest.Name]
 			found.wasShutDown[guest.Name] = guest.WasShutDown && (earlier || !isKnown)

@@ -107,9 +107,11 @@ func (c *Conductor) runUnderLease(ctx context.Context, finalState api.RollingSta
 	if err != nil {
 		stop := asStop(ctx, err)
 		release(api.RollingStopped, stop.Reason)
+		c.sendSummary(ctx, api.RollingStopped, stop.summarize())
 		return Result{}, stop
 	}
 	release(finalState, "")
+	c.sendSummary(ctx, finalState, notes)
 	return Result{ID: c.record.ID, Hosts: c.record.listStages(), Notes: notes}, c.Store.Delete()
 }
 
@@ -145,6 +147,7 @@ func (c *Conductor) visitHosts(ctx context.Context, visit func(context.Context, 
 		if err := visit(ctx, h); err != nil {
 			stop := asStop(ctx, err)
 			stop.Host, stop.IsDrained = h.Name, h.isUnderWay() && h.Stage != api.StageReturning
+			stop.GuestsOff = c.startAfterStop(ctx, h)
 			return stop
 		}
 	}

@@ -26,7 +26,7 @@ func (c *Conductor) drain(ctx context.Context, h *HostRecord) error {
 	if err != nil {
 		return err
 	}
-	if c.preparesHosts() {
+	if c.preparesHosts() || len(c.Stop) > 0 {
 		if err := c.prepareHost(ctx, h, c.record.ownsDrain(&status.Drain)); err != nil {
 			return err
 		}
@@ -47,23 +47,24 @@ func (c *Conductor) drain(ctx context.Context, h *HostRecord) error {
 func (c *Conductor) prepareHost(ctx context.Context, h *HostRecord, wasDrained bool) error {
 	drainsFirst := false
 	err := c.await(ctx, h.Name, NotRecovered, func(ctx context.Context) error {
-		plan, err := c.clientOf(h.Name).PreviewDrain(ctx, c.Drain)
+		plan, err := c.previewDrain(ctx, h, c.Drain)
 		drainsFirst = plan.HA != nil
 		return err
 	})
+	if err == nil && drainsFirst {
+		err = c.drainAndStop(ctx, h)
+	}
 	if err != nil {
 		return err
 	}
-	if drainsFirst {
-		if err := c.requestDrain(ctx, h); err != nil {
-			return err
-		}
-		if err := c.awaitHandover(ctx, h); err != nil {
-			return err
-		}
-	}
 	if err := c.runCommand(ctx, h, "--before", c.Before); err != nil {
 		return err
+	}
+	if !drainsFirst && len(h.toStop) > 0 {
+		drainsFirst = true
+		if err := c.drainAndStop(ctx, h); err != nil {
+			return err
+		}
 	}
 	if err := c.prepareForUpdate(ctx, h); err != nil {
 		return err
@@ -75,6 +76,17 @@ func (c *Conductor) prepareHost(ctx context.Context, h *HostRecord, wasDrained b
 		return c.undoBefore(ctx, h, asStop(ctx, err), drainsFirst)
 	}
 	return nil
+}
+
+// drainAndStop lets the drain move all that it can, and then shuts down the guests of Options.Stop.
+func (c *Conductor) drainAndStop(ctx context.Context, h *HostRecord) error {
+	if err := c.requestDrain(ctx, h); err != nil {
+		return err
+	}
+	if err := c.awaitHandover(ctx, h); err != nil {
+		return err
+	}
+	return c.stopGuests(ctx, h)
 }
 
 // awaitPrepared repeats the dry run after Options.Before. That may take effect later, as HA's maintenance mode does.

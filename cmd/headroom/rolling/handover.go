@@ -23,7 +23,7 @@ func (c *Conductor) listInexcusable(ctx context.Context, h *HostRecord, plan *ap
 		return slices.Concat(plan.HA.Obstacles, obstacles)
 	case slices.ContainsFunc(plan.Moves, func(m api.DrainMove) bool { return m.LacksCapacity }):
 		return obstacles
-	case c.Before == nil && (plan.HA == nil || !plan.HA.Fits): // the built-in update stops no guest
+	case c.Before == nil && (plan.HA == nil || !plan.HA.Fits): // nothing else stops a guest
 		return obstacles
 	}
 	return nil
@@ -54,7 +54,7 @@ func (c *Conductor) awaitHandover(ctx context.Context, h *HostRecord) error {
 
 // checkHandover returns notEmpty while the drain still has work.
 func (c *Conductor) checkHandover(ctx context.Context, h *HostRecord, notEmpty error) error {
-	plan, err := c.clientOf(h.Name).PreviewDrain(ctx, c.Drain)
+	plan, err := c.previewDrain(ctx, h, c.Drain)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (c *Conductor) maintainHost(ctx context.Context, h *HostRecord) error {
 // awaitDrainable waits until a host may be drained.
 func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
 	c.report(h.Name, "checking")
-	if err := c.checkWindow(time.Now(), 0); err != nil {
+	if err := c.checkWindow(time.Now(), &api.DrainPlan{}); err != nil {
 		return "", err
 	}
 	if err := c.wake(ctx, h); err != nil {
@@ -54,6 +54,9 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 	}
 	var blockedSince time.Time
 	return api.StageDraining, c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
+		if err := c.checkWindow(time.Now(), &api.DrainPlan{}); err != nil {
+			return err
+		}
 		if err := c.checkGates(ctx, h); err != nil {
 			return err
 		}
@@ -84,7 +87,7 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 		}
 		c.reportGuestWarnings(h, &plan)
 		h.Staying = staying
-		return c.checkWindow(time.Now(), predictMigrationTime(&plan))
+		return c.checkWindow(time.Now(), &plan)
 	})
 }
 

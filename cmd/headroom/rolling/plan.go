@@ -41,6 +41,8 @@ type HostPlan struct {
 	TakesS     float64         `json:"takes_s"`
 	Obstacles  []string        `json:"obstacles"`
 	Note       string          `json:"note,omitempty"`
+	// Stops are the guests that it would shut down meanwhile.
+	Stops []PlannedStop `json:"stops,omitempty"`
 	// Commands are those of the built-in update.
 	Commands []string `json:"commands,omitempty"`
 	// UntestedVersions has a sentence for each platform that the update makes newer than the tested versions.
@@ -107,8 +109,8 @@ func (c *Conductor) planHosts(ctx context.Context) Plan {
 	}
 	for _, h := range remaining {
 		host := c.planHost(ctx, h)
-		if host.TakesS > 0 && c.checkWindow(time.Now().Add(toDuration(plan.TakesS)), predictMigrationTime(&host.drain)) != nil {
-			host.Note = "it would not end within the window, and waits for the next run"
+		if host.TakesS > 0 {
+			c.fitIntoNight(&host, time.Now().Add(toDuration(plan.TakesS)))
 		}
 		plan.TakesS += host.TakesS
 		plan.Hosts = append(plan.Hosts, host)
@@ -151,6 +153,7 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 		plan.addObstacle(c.checkBeforeDrain(ctx, h, &plan.drain))
 		plan.Note = strings.Join(c.listWarnings(&plan.drain), "; ")
 	}
+	c.planStops(ctx, &plan)
 	plan.Migrations = append(plan.Migrations, plan.drain.Moves...)
 	plan.TakesS = c.estimate(predictMigrationTime(&plan.drain)).Seconds()
 	inexcusable := c.listInexcusable(ctx, h, &plan.drain)
@@ -194,7 +197,7 @@ func (c *Conductor) previewHost(ctx context.Context, h *HostRecord, emptyBy time
 	if !emptyBy.IsZero() {
 		request.EmptyBy = &emptyBy
 	}
-	return client.PreviewDrain(ctx, request)
+	return c.previewDrain(ctx, h, request)
 }
 
 // listObstacles says why a drain would not empty its host.
@@ -248,13 +251,6 @@ func (c *Conductor) estimate(migrationsS float64) time.Duration {
 }
 
 func toDuration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
-
-func (c *Conductor) checkWindow(start time.Time, migrationsS float64) error {
-	if takes := c.estimate(migrationsS); !c.Until.IsZero() && start.Add(takes).After(c.Until) {
-		return newStop(WindowClosed, "it would take %s, and the window ends at %s", takes.Round(time.Second), c.Until.Format("15:04"))
-	}
-	return nil
-}
 
 // maxStarts bounds the start times that are compared, since each costs a dry run of every host.
 const maxStarts = 3

@@ -38,12 +38,15 @@ func (c *Conductor) restore(ctx context.Context, h *HostRecord) error {
 	return c.returnVMs(ctx, h)
 }
 
-// undoPreparation undoes the changes of the built-in update, and runs Options.After.
+// undoPreparation undoes the changes of the built-in update, runs Options.After, and starts the guests of Options.Stop.
 func (c *Conductor) undoPreparation(ctx context.Context, h *HostRecord) error {
 	if err := c.undoChanges(ctx, h); err != nil {
 		return err
 	}
-	return c.runCommand(ctx, h, "--after", c.After)
+	if err := c.runCommand(ctx, h, "--after", c.After); err != nil {
+		return err
+	}
+	return c.startGuests(ctx, h)
 }
 
 // returnVMs waits until each VM is back or stays away, and notes the latter.
@@ -109,11 +112,7 @@ func (c *Conductor) beginReturn(ctx context.Context, h *HostRecord) error {
 	// A host that is missed lists its VMs as advised, and tidyUp asks again.
 	answering := slices.DeleteFunc(slices.Clone(c.members), func(m api.Member) bool { return !m.State.CanAnswer() })
 	c.askEach(answering, func(_ api.Member, client *api.Client) error { return client.ApproveReturn(ctx, h.Name, approval) })
-	begin := (*api.Client).BeginReturn
-	if h.SkipsReturns {
-		begin = (*api.Client).BeginBoundReturn
-	}
-	_, err := begin(c.clientOf(h.Name), ctx)
+	_, err := c.clientOf(h.Name).BeginPartialReturn(ctx, api.ReturnRequest{BoundOnly: h.SkipsReturns, DrainedOnly: true})
 	return err
 }
 
@@ -134,7 +133,7 @@ func (c *Conductor) tidyUp(ctx context.Context) []string {
 		} else if len(h.Away) > 0 && (slices.Contains(c.Skipped, h.Name) || c.returnVMs(ctx, h) != nil || len(h.Away) > 0) {
 			notes = append(notes, fmt.Sprintf("not all VMs of %s have returned: %s; %s tries again", h.Name, strings.Join(h.Away, "; "), command))
 		}
-		notes = slices.Concat(notes, describeLeftovers(h), c.describeStrays(ctx, h))
+		notes = slices.Concat(notes, describeLeftovers(h), describeStoppedLeftovers(h), c.describeStrays(ctx, h))
 	}
 	notes = append(notes, c.adoptGuests(ctx)...)
 	c.lease.update(func(run *api.Rolling) { run.Hosts = c.record.listStages() })

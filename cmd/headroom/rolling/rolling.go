@@ -57,6 +57,9 @@ type Options struct {
 	// Accepted, IgnoresQuorum and IgnoresStorage are those of Overrides.
 	Accepted                      []finding.ID
 	IgnoresQuorum, IgnoresStorage bool
+	// Stop has the names, IDs, vmids or shell patterns of the guests that the run shuts down and starts again if they
+	// cannot migrate: see stop.go. That needs RunAsRoot.
+	Stop []string
 	// AllowedStopped are the names, IDs or shell patterns of VMs that need not run any more.
 	AllowedStopped []string
 	// IsLocal reports whether a host is the machine that conducts the run; nil: none is.
@@ -119,6 +122,11 @@ type HostRecord struct {
 	// SkipsReturns is true if only the guests return that are bound to it. Settled are the IDs of the others.
 	SkipsReturns bool     `json:"skips_returns,omitempty"`
 	Settled      []string `json:"settled,omitempty"`
+	// Stopped are the guests that Options.Stop has yet to restore.
+	Stopped []StoppedGuest `json:"stopped,omitempty"`
+
+	// toStop are those that the latest dry run of its drain has left to Options.Stop.
+	toStop []StoppedGuest
 }
 
 func (h *HostRecord) target() Target {
@@ -183,6 +191,8 @@ type StopError struct {
 	Host      string
 	IsDrained bool
 	Reason    string
+	// GuestsOff is a sentence about the guests that the run has shut down; empty: they run.
+	GuestsOff string
 }
 
 func newStop(cause Cause, format string, args ...any) *StopError {
@@ -204,6 +214,9 @@ func (e *StopError) Error() string {
 	text := e.Reason + "\nTo go on: " + remedies[e.Cause] + "."
 	if e.Host != "" {
 		text = "stopped at " + e.Host + ": " + text
+	}
+	if e.GuestsOff != "" {
+		text += "\n" + e.GuestsOff
 	}
 	if e.IsDrained {
 		text += fmt.Sprintf("\n%s stays drained. With --skip %s the run goes on without it; with --abort its VMs return, and the run ends.",

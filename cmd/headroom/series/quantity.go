@@ -134,7 +134,10 @@ func judgeName(name string, wanted Resource) quantity {
 
 // judgeCPUName finds the figures about CPUs that are not their use.
 func judgeCPUName(name string, words []string) (m meaning, what string) {
-	// Zabbix and Beats begin all names with "system".
+	// Zabbix and Beats begin all keys with "system", and an item's name may precede its key.
+	if strings.Contains(name, " system.cpu.") {
+		words = splitWords(strings.Replace(name, " system.cpu.", " cpu.", 1))
+	}
 	isKernel := len(words) > 0 && hasAny(words[min(1, len(words)-1):], "system", "sys")
 	switch {
 	case len(words) == 0 || formula.MatchString(name):

@@ -193,3 +193,17 @@ func TestCPUModesAreNoVMs(t *testing.T) {
 		}
 	}
 }
+
+func TestZabbixItemWithNameAndKey(t *testing.T) {
+	const rows = "hostname,itemname,itemkey,value,clock\nweb1,ITEM,45%,<X>\nweb1,ITEM,58%,<Y>\n"
+
+	for item, isUse := range map[string]bool{
+		"CPU utilization,system.cpu.util":            true,
+		`CPU system time,"system.cpu.util[,system]"`: false,
+	} {
+		got := readAll(fill(strings.ReplaceAll(rows, "ITEM", item)), Options{Resource: CPU})
+		if (got == clean) != isUse {
+			t.Errorf("%s: %s", item, got)
+		}
+	}
+}

@@ -184,10 +184,20 @@ func loseQuorum(c *cluster) {
 	votes := c.findAdvice(c.ssh(survivor, "pvecm status"), `Total votes: +(\d+)`)
 	c.onNode(survivor, "%s", strings.Replace(advice, "VOTES", votes, 1))
 
-	c.onNode(survivor, "%s", c.awaitScript(survivor, failed, web))
+	c.awaitScript(survivor, failed, web)
+	c.expectSuccess(c.headroom("health --powered-off %s --restart --on %s", failed, survivor), web.Name+" on "+survivor.name+": running")
 	c.failOn(c.checkRunsOn(web, c.nodes[:1], survivor))
 
 	restore()
 
 	c.expectRunsOn(web, survivor)
+
+	c.await(patience, func() error {
+		returned := c.headroom("undrain --return --on %s", failed)
+		if err := c.checkRunsOn(web, c.nodes, failed); err != nil {
+			return fmt.Errorf("%w: %v", err, returned)
+		}
+
+		return nil
+	})
 }

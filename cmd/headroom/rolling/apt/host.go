@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"headroom/internal/cephjson"
+	"headroom/internal/shell"
 )
 
 // maxOutput bounds what is read of a command. The OSD map of a large cluster takes some MiB.
@@ -44,6 +45,10 @@ type Condition struct {
 	BootID string
 	// RebootReason is empty if the host needs no reboot.
 	RebootReason string
+	// FutileReason is one that an earlier reboot has not removed.
+	FutileReason string
+	// bootState is what a reboot depends on.
+	bootState string
 	// Unfinished are the packages that are not fully installed.
 	Unfinished []string
 	// RunsOldCeph is true if the program of a running daemon has been replaced.
@@ -54,9 +59,23 @@ func (f facts) findCondition() Condition {
 	return Condition{
 		BootID:       f.findFirst("boot"),
 		RebootReason: f.findFirst("reboot"),
+		FutileReason: f.findFirst("futile"),
+		bootState:    f.findFirst("boot_state"),
 		Unfinished:   f["unfinished"],
 		RunsOldCeph:  f.findFirst("old_ceph") != "",
 	}
+}
+
+// rebootNote has the boot ID and the bootState before the last reboot.
+const rebootNote = "/var/log/headroom-reboot"
+
+// NoteReboot lets a later Condition tell that the coming reboot has not helped.
+func (h Host) NoteReboot(ctx context.Context, before Condition) error {
+	if before.bootState == "" {
+		return nil
+	}
+
+	return h(ctx, "echo "+shell.Quote(before.BootID+" "+before.bootState)+" >"+rebootNote, io.Discard)
 }
 
 // boundedBuffer fails for more than maxOutput bytes.
@@ -70,7 +89,8 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 	return b.content.Write(p)
 }
 
-func (h Host) readOutput(ctx context.Context, script string) (string, error) {
+// ReadOutput runs a script, and returns its standard output.
+func (h Host) ReadOutput(ctx context.Context, script string) (string, error) {
 	var out boundedBuffer
 
 	err := h(ctx, script, &out)
@@ -93,7 +113,7 @@ func (f facts) findFirst(key string) string {
 var plainName = regexp.MustCompile(`^\w[\w.+:-]{0,254}$`)
 
 func (h Host) readFacts(ctx context.Context) (facts, error) {
-	out, err := h.readOutput(ctx, "held_prefix="+heldPrefix+"\n"+inspectScript)
+	out, err := h.ReadOutput(ctx, "held_prefix="+heldPrefix+"\nreboot_note="+rebootNote+"\n"+inspectScript)
 	if err != nil {
 		return nil, fmt.Errorf("inspect the host: %w", err)
 	}
@@ -178,7 +198,7 @@ func (h Host) listUnprotectedOSDs(ctx context.Context, ids []string) (names []st
 		return nil, nil
 	}
 
-	out, err := h.readOutput(ctx, dumpOSDs)
+	out, err := h.ReadOutput(ctx, dumpOSDs)
 	if err != nil {
 		const remedy = "to set noout, a host with OSDs needs the ceph command and the admin keyring"
 		return nil, fmt.Errorf("%s: `%s`: %w", remedy, dumpOSDs, err)

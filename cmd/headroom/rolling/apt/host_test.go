@@ -129,7 +129,8 @@ func TestConditionNamesTheMachineAndWhatIsUnfinished(t *testing.T) {
 	m.writeFile("proc/7/stat", "")
 	m.mustRun(`ln -s "/usr/bin/ceph-osd (deleted)" /proc/7/exe`)
 
-	if got := fmt.Sprint(m.inspect().Condition); got != "{first  [qemu tzdata] true}" {
+	c := m.inspect().Condition
+	if got := fmt.Sprintln(c.BootID, c.RebootReason, c.Unfinished, c.RunsOldCeph); got != "first  [qemu tzdata] true\n" {
 		t.Errorf("the condition is %s", got)
 	}
 }
@@ -157,5 +158,27 @@ Conf qemu-system-x86 (1:99.2.0+ds-1 Debian:13/stable [amd64])
 	s, err := readSimulation(output)
 	if err != nil || len(s.Notes) != 1 || !strings.HasPrefix(s.Notes[0], "QEMU 99.2 is newer than") {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestRebuiltInitramfsCausesOneReboot(t *testing.T) {
+	m := newMachine(t)
+	m.mustRun("rm /boot/vmlinuz-6.8.12-9-pve")
+	m.writeFile("boot/initrd.img-6.8.12-9-pve", "")
+	m.writeFile("proc/stat", "btime 1000\n")
+
+	before := m.inspect().Condition
+	if err := Host(m.run).NoteReboot(t.Context(), before); err != nil {
+		t.Fatal(err)
+	}
+
+	if pending := m.inspect().RebootReason; !strings.Contains(pending, "microcode") {
+		t.Errorf("before the reboot, the reason is %q", pending)
+	}
+
+	m.writeFile("proc/sys/kernel/random/boot_id", "second\n") // and the clock is still wrong
+
+	if after := m.inspect().Condition; after.RebootReason != "" || after.FutileReason != before.RebootReason {
+		t.Errorf("after the reboot: %+v", after)
 	}
 }

@@ -1,4 +1,4 @@
-# Prints the facts of a host as lines of KEY=VALUE. It changes nothing. The caller sets held_prefix.
+# Prints the facts of a host as lines of KEY=VALUE. It changes nothing. The caller sets held_prefix and reboot_note.
 if ! command -v apt-get >/dev/null; then
   echo "this host has no apt-get: update it with --exec in place of --apt" >&2
   exit 1
@@ -33,10 +33,27 @@ next=${pinned:-$(printf '%s\n' "$installed" "$running" | sort -V | tail -n 1)}
 booted_at=$(awk '$1 == "btime" { print $2 }' /proc/stat)
 installed_at=$(stat -c %Z "/boot/vmlinuz-$running" 2>/dev/null || echo 0)
 
+# A package with microcode only rebuilds the initramfs.
+rebuilt_at=$(stat -c %Z "/boot/initrd.img-$running" 2>/dev/null || echo 0)
+
+cause=
+if [ "$next" != "$running" ]; then
+  cause="it runs kernel $running, and would boot $next"
+elif [ "$installed_at" -gt "$booted_at" ]; then
+  cause="its kernel $running has been replaced"
+elif [ "$rebuilt_at" -gt "$booted_at" ]; then
+  cause="its initramfs, which has the microcode, has been rebuilt"
+fi
+
+# A cause that has outlasted its own reboot, as with a wrong clock or another boot loader, would do so again.
+state="$running $next $installed_at $rebuilt_at"
+echo "boot_state=$state"
+read -r noted_boot noted_state 2>/dev/null <"$reboot_note" || noted_state=
+
 if [ -e /run/reboot-required ]; then
   echo "reboot=the system asks for it"
-elif [ "$next" != "$running" ]; then
-  echo "reboot=it runs kernel $running, and would boot $next"
-elif [ "$installed_at" -gt "$booted_at" ]; then
-  echo "reboot=its kernel $running has been replaced"
+elif [ -n "$cause" ] && [ "$noted_state" = "$state" ] && [ "$noted_boot" != "$(cat /proc/sys/kernel/random/boot_id)" ]; then
+  echo "futile=$cause"
+elif [ -n "$cause" ]; then
+  echo "reboot=$cause"
 fi

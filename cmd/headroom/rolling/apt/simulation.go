@@ -29,7 +29,7 @@ type Simulation struct {
 
 // SimulateUpgrade fails with ErrRefused for a major upgrade.
 func (h Host) SimulateUpgrade(ctx context.Context) (Simulation, error) {
-	out, err := h.readOutput(ctx, Simulate)
+	out, err := h.ReadOutput(ctx, Simulate)
 	if err != nil {
 		return Simulation{}, fmt.Errorf("`%s`: %w", Simulate, err)
 	}
