@@ -29,7 +29,8 @@ func (s SpareHostScope) Includes(c *Capacity) bool {
 
 // MayAdviseSpareHosts reports whether powering off a host would be a next step, if one is spare.
 func (c Capacity) MayAdviseSpareHosts() bool {
-	return c.HasFailover() && (c.Runway == nil || !c.Runway.HasGrowth())
+	addsHosts := c.Scenario != nil && c.Scenario.AddHosts > 0
+	return c.HasFailover() && !c.FailsAtUsualPeak() && !addsHosts && (c.Runway == nil || !c.Runway.HasGrowth())
 }
 
 var spareHostsParameter = parameter{

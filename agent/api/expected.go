@@ -16,6 +16,8 @@ type ExpectedPeaks struct {
 	High  WeeklyPeak `json:"high"`
 	// IsQuiet means that the last week was far below the usual one, on which the N+1 check then rests.
 	IsQuiet bool `json:"quiet,omitempty"`
+	// Uncordons names the cordoned hosts with which the usual peak would not break N+1.
+	Uncordons []string `json:"uncordons,omitempty"`
 }
 
 // WeeklyPeak is the demand that a week exceeded for 1 % of the time.

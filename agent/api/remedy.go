@@ -23,7 +23,7 @@ type FailoverRemedy struct {
 	// Releases names the reservations without which no purchase is needed. Those of a week at most justify none.
 	// Migrations follow their release.
 	Releases []string `json:"releases,omitempty"`
-	// Uncordons names the cordoned hosts with which no purchase is needed. Migrations follow the end of their cordons.
+	// Uncordons names the cordoned hosts that N+1 needs. Migrations and Purchase follow the end of their cordons.
 	Uncordons []string `json:"uncordons,omitempty"`
 	// IsForRecentLoad means that only the load of the last two hours, or its forecast, needs the purchase.
 	IsForRecentLoad bool `json:"for_recent_load,omitempty"`
@@ -58,7 +58,7 @@ func (c Capacity) describeWays() string {
 		ways = append(ways, "release what is reserved for "+names.ListFew(r.Releases))
 	}
 
-	if len(r.Uncordons) > 0 {
+	if len(r.Uncordons) > 0 && r.Purchase == nil {
 		ways = append(ways, "uncordon "+names.ListFew(r.Uncordons))
 	}
 
@@ -67,7 +67,7 @@ func (c Capacity) describeWays() string {
 	}
 
 	if r.Purchase != nil {
-		ways = append(ways, "add "+r.Purchase.describe())
+		ways = append(ways, r.Purchase.advise(r.Uncordons))
 	}
 
 	if r.HostsWithMigrations > 0 {
@@ -142,13 +142,15 @@ func (c Capacity) DescribeMargin() string {
 	switch r := c.Runway; {
 	case r == nil || r.Margin == nil || r.State == RunwayExhausted && *r.Margin == GrowthMargin{}:
 		return ""
+	case c.FailsAtUsualPeak() && *r.Margin != GrowthMargin{}:
+		return "Growth that fits with N+1 at last week's load: " + r.Margin.describe() + "."
 	case c.HasFailover() || *r.Margin == GrowthMargin{}:
 		return r.DescribeMargin()
 	case c.HoldsAtMeasuredUse():
 		return "Growth that fits at measured use: " + r.Margin.describe() + "."
 	}
 
-	return ""
+	return "The room for growth is stated once N+1 holds."
 }
 
 // DescribeRunway is Runway.Summary. If N+1 lacks capacity that the runway finds, it says what the runway leaves out.

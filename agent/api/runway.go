@@ -60,7 +60,7 @@ type Runway struct {
 	LastsByMigrations bool `json:"lasts_by_migrations,omitempty"`
 	// MayLastByMigrations replaces it while the growth of one of the two is unclear.
 	MayLastByMigrations bool `json:"may_last_by_migrations,omitempty"`
-	// Uncordons names the cordoned hosts with which CPU and memory would last until the horizon, at least with migrations.
+	// Uncordons names the cordoned hosts with which CPU and memory would last until the horizon: with the Extension, or at least with migrations.
 	Uncordons []string `json:"uncordons,omitempty"`
 	// Trends are sorted by their dates, so the first is the limiting resource.
 	Trends []RunwayTrend `json:"trends"`
@@ -206,16 +206,16 @@ func (r Runway) DescribeRemedy() string {
 			"and the cluster plan lists them once it is lost.", days)
 	case r.MayLastByMigrations:
 		return fmt.Sprintf("Migrations can make up for %d days of the known growth. Watch %s: its growth is unclear, and may need a new host.", days, unclear)
-	case len(r.Uncordons) > 0:
+	case len(r.Uncordons) > 0 && r.Extension == nil:
 		return fmt.Sprintf("No new host is needed for %d days if you uncordon %s.", days, names.ListFew(r.Uncordons))
 	case r.TimedOut == RunwayPartExtension:
 		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
 	case r.Extension != nil && r.Extension.NeedsMigrations:
-		return fmt.Sprintf("For %d days of this growth, add %s, and make the migrations that the cluster plan will list.", days, r.Extension.describe())
+		return fmt.Sprintf("For %d days of this growth, %s, and make the migrations that the cluster plan will list.", days, r.Extension.advise(r.Uncordons))
 	case r.Extension != nil && r.HasGrowth():
-		return fmt.Sprintf("For %d days of this growth, add %s.", days, r.Extension.describe())
+		return fmt.Sprintf("For %d days of this growth, %s.", days, r.Extension.advise(r.Uncordons))
 	case r.Extension != nil:
-		return "To restore N+1, add " + r.Extension.describe() + "."
+		return "To restore N+1, " + r.Extension.advise(r.Uncordons) + "."
 	case r.needsHosts():
 		return fmt.Sprintf("No number of hosts like the remaining ones was found to last %d days: try other sizes in a what-if.", days)
 	}
@@ -238,7 +238,7 @@ const littleMargin = 0.1
 
 // IsTight reports whether a resource without a date may run out soon, because its growth is unclear and little of it is left.
 func (r Runway) IsTight(t RunwayTrend) bool {
-	if r.State != RunwayNoTrend || r.Margin == nil || !t.IsUnclear {
+	if r.State != RunwayNoTrend || r.Margin == nil || *r.Margin == (GrowthMargin{}) || !t.IsUnclear { // without any margin, N+1 is the risk
 		return false
 	}
 
@@ -251,6 +251,14 @@ func (r Runway) IsTight(t RunwayTrend) bool {
 // HasGrowth reports whether CPU demand or memory clearly grows.
 func (r Runway) HasGrowth() bool {
 	return slices.ContainsFunc(r.Trends, func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.PerDay > 0 })
+}
+
+// advise returns a clause in the imperative.
+func (e RunwayExtension) advise(cordoned []string) string {
+	if len(cordoned) > 0 {
+		return "uncordon " + names.ListFew(cordoned) + " and add " + e.describe()
+	}
+	return "add " + e.describe()
 }
 
 func (e RunwayExtension) describe() string {
@@ -341,7 +349,8 @@ func (r Runway) describeEarliest() string {
 	switch {
 	case len(near) > 0:
 		first := slices.MinFunc(near, func(a, b RunwayTrend) int { return a.EarliestAt.Compare(b.EarliestAt) })
-		return fmt.Sprintf("%s runs out in %s at the earliest", first.Name(), first.EarliestAt.Format(monthLayout))
+		const format = "%s probably lasts beyond the forecast's %d days, and runs out in %s at the earliest"
+		return fmt.Sprintf(format, first.Name(), r.CountDaysAhead(), first.EarliestAt.Format(monthLayout))
 	case r.HorizonAt.IsZero():
 		return fmt.Sprintf("CPU and memory last for at least %d days", r.CountDaysAhead())
 	}

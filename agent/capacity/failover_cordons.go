@@ -49,14 +49,20 @@ func (s *remedySearch) findUncordon() *api.FailoverRemedy {
 	return remedy
 }
 
-// lastsWithCordoned reports whether the cluster would take some growth without its cordons.
-func (f *forecast) lastsWithCordoned(growth packing.Scenario) bool {
+// withoutCordons returns the forecast in which the cordoned hosts take VMs.
+func (f *forecast) withoutCordons() *forecast {
 	if len(f.Cordoned.ids) == 0 {
-		return false
+		return f
 	}
 
 	opened := *f
 	opened.Cluster.Cluster = f.Cluster.WithHostsOpen(f.Cordoned.ids)
+	opened.AddHosts = func(model *packing.HostReport, count int) packing.Changed {
+		extended := f.AddHosts(model, count)
+		extended.Cluster = extended.WithHostsOpen(f.Cordoned.ids)
 
-	return opened.lastsByMigrations(growth)
+		return extended
+	}
+
+	return &opened
 }

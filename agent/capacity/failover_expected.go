@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/planner"
 	"headroom/planner/packing"
 	"headroom/predict/longterm"
 )
@@ -43,16 +44,20 @@ func (q *capacityQuery) judgeOlderWeeks(ctx context.Context, c *api.Capacity) *a
 		out.Usual.BreaksFailover = expected.UsualWeek == expected.HighWeek || q.breaksFailoverIn(ctx, expected.UsualWeek)
 	}
 
+	if out.Usual.BreaksFailover && len(q.cordoned.ids) > 0 && !q.breaksFailoverIn(ctx, expected.UsualWeek, q.cordoned.ids...) && ctx.Err() == nil {
+		out.Uncordons = q.cordoned.names
+	}
+
 	return out
 }
 
 // breaksFailoverIn is false for the last week, and if time runs out: hosts that were not asked count as refusing.
-func (q *capacityQuery) breaksFailoverIn(ctx context.Context, week int) bool {
+func (q *capacityQuery) breaksFailoverIn(ctx context.Context, week int, opened ...planner.HostID) bool {
 	if week == 0 {
 		return false
 	}
 
-	then := packing.Changed{Cluster: q.comparer.NewCluster(ctx).InWeek(week)}
+	then := packing.Changed{Cluster: q.comparer.NewCluster(ctx).InWeek(week).WithHostsOpen(opened)}
 	before := then.Cluster
 
 	if !q.scenario.IsZero() {

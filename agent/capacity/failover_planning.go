@@ -45,6 +45,7 @@ func (s *FailoverChecker) computeRunway(ctx context.Context, q *capacityQuery, c
 		Now:        q.reports.findPresent(),
 		Reports:    listRemaining(q.reports.Received, q.scenario),
 		AddedShare: q.addedShare,
+		AddedMiB:   float64(q.addedMemory),
 		History:    q.history,
 		Expected:   q.present.ExpectCPU(),
 		Storage:    c.Storage,

@@ -37,10 +37,11 @@ type capacityQuery struct {
 	// replaced names the hosts that the scenario leaves as they are, because it adds the same hardware for them.
 	replaced []string
 	// cluster is as it would be after the scenario, which adds addedCores to its demand. That is addedShare of it.
-	cluster    packing.Changed
-	addedCores planner.Cores
-	addedShare float64
-	cordoned   cordonedHosts
+	cluster     packing.Changed
+	addedCores  planner.Cores
+	addedShare  float64
+	addedMemory planner.MiB
+	cordoned    cordonedHosts
 	// repair has the migrations of the remedy.
 	repair         []packing.Relocation
 	history        trend.History
@@ -133,7 +134,7 @@ func (q *capacityQuery) applyScenario(ctx context.Context, asked *api.Scenario) 
 
 	_, before := q.present.SumCapacity()
 	_, after := q.cluster.SumCapacity()
-	q.addedCores = max(0, after.CPU-before.CPU)
+	q.addedCores, q.addedMemory = max(0, after.CPU-before.CPU), max(0, after.Memory-before.Memory)
 	q.addedShare = float64(q.addedCores / max(leastCores, before.CPU))
 	return nil
 }

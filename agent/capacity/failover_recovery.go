@@ -15,11 +15,17 @@ import (
 const maxEndangered = 8
 
 // addRecovery withdraws the N+1 verdict if HA may restart a guest where it cannot run. The runway and the spare hosts
-// ignore that, since no purchase changes it. Those guests and their commands are the present ones, also in a what-if.
+// ignore that, since no purchase changes it. Those guests and their commands are the present ones, unless a what-if
+// removes a host.
 func (q *capacityQuery) addRecovery(out *api.Capacity) {
 	recovery, commands := q.present.AdviseOnRecovery()
 	if out.Scenario != nil {
-		recovery.Crowdings = q.listCrowdingsAfterScenario()
+		changed := q.checkRecoveryAfterScenario()
+		recovery.Crowdings = changed.Crowdings
+
+		if len(q.scenario.Without) > 0 {
+			recovery, commands = changed, nil
+		}
 	}
 
 	out.RuleBreaches = describeBreaches(recovery.Breaches)
@@ -48,14 +54,14 @@ func (q *capacityQuery) addRecovery(out *api.Capacity) {
 	}
 }
 
-// listCrowdingsAfterScenario knows HA's choice only among the present hosts.
-func (q *capacityQuery) listCrowdingsAfterScenario() []ha.Crowding {
+// checkRecoveryAfterScenario knows HA's choice only among the present hosts.
+func (q *capacityQuery) checkRecoveryAfterScenario() ha.Recovery {
 	recovery, _ := q.cluster.AdviseOnRecovery()
 	for i := 0; q.scenario.Hosts > 0 && i < len(recovery.Crowdings); i++ {
 		recovery.Crowdings[i].WhyUnknown = "a what-if cannot tell how HA would use the added hosts"
 		recovery.Crowdings[i].Cure = ha.Cure{}
 	}
-	return recovery.Crowdings
+	return recovery
 }
 
 func newOverfilledHost(c ha.Crowding) *api.OverfilledHost {

@@ -61,8 +61,13 @@ func (q *capacityQuery) findRemedy(ctx context.Context, c *api.Capacity) *api.Fa
 		return nil
 	}
 
+	if !lacksVotes {
+		s.present = s.present.WithHostsOpen(s.cordoned.ids)
+	}
+
 	remedy := s.findPurchase(c)
 	if remedy != nil && !lacksVotes {
+		remedy.Uncordons = s.cordoned.names
 		s.addCheaperWays(remedy)
 	}
 
@@ -105,6 +110,7 @@ func (s *remedySearch) findRelease() *api.FailoverRemedy {
 
 	released := s.present.WithoutShortReservations().Apply(s.scenario)
 	if released.ToleratesEachFailure() {
+		remedy.Releases = s.keepNecessary(remedy.Releases)
 		return remedy
 	}
 
@@ -115,6 +121,20 @@ func (s *remedySearch) findRelease() *api.FailoverRemedy {
 	remedy.Migrations = s.describeRepair(s.repair)
 
 	return remedy
+}
+
+// keepNecessary drops the reservations that need not be released if the others are.
+func (s *remedySearch) keepNecessary(releases []string) []string {
+	const maxTries = 16
+
+	for i := min(len(releases), maxTries) - 1; i >= 0 && len(releases) > 1; i-- {
+		fewer := slices.Delete(slices.Clone(releases), i, i+1)
+		if s.present.WithoutReservationsNamed(fewer).Apply(s.scenario).ToleratesEachFailure() {
+			releases = fewer
+		}
+	}
+
+	return releases
 }
 
 // findPurchase returns the fewest and smallest hosts that suffice; nil: none do. A what-if that adds hosts gets more
@@ -201,7 +221,7 @@ func findFewest(most int, suffices func(count int) bool) int {
 func (s *remedySearch) addCheaperWays(remedy *api.FailoverRemedy) {
 	if reservations := listReservations(listRemaining(s.reports.Received, s.scenario)); len(reservations) > 0 {
 		if s.present.WithoutReservations().Apply(s.scenario).ToleratesEachFailure() {
-			remedy.Releases = reservations
+			remedy.Releases = s.keepNecessary(reservations)
 			return
 		}
 	}

@@ -25,7 +25,7 @@ func (f *forecast) addRemedy(out *api.Runway) {
 	}
 	slow, expected, fast := f.predictGrowth(float64(out.HorizonDays))
 	if purchase := f.findLastingPurchase(); purchase != nil && out.State == api.RunwayExhausted && !out.HasGrowth() {
-		out.Extension = new(*purchase)
+		out.Extension, out.Uncordons = new(*purchase), f.Remedy.Uncordons
 		out.Extension.FewestHosts, out.Extension.MostHosts = purchase.Hosts, purchase.Hosts
 		return
 	}
@@ -33,7 +33,7 @@ func (f *forecast) addRemedy(out *api.Runway) {
 		out.LastsByMigrations = true
 		return
 	}
-	if f.lastsWithCordoned(expected) {
+	if f = f.withoutCordons(); len(f.Cordoned.ids) > 0 && f.lastsByMigrations(expected) {
 		out.Uncordons = f.Cordoned.names
 		return
 	}
@@ -52,6 +52,7 @@ func (f *forecast) addRemedy(out *api.Runway) {
 	}
 	out.Extension = f.confirmPurchase(expected, best, max(1, least), count)
 	if e := out.Extension; e != nil {
+		out.Uncordons = f.Cordoned.names
 		e.FewestHosts = f.countHosts(slow, best, least, e.Hosts-1)
 		e.MostHosts = f.countHosts(fast, best, e.Hosts, 2*maxNewHosts)
 	}

@@ -93,6 +93,9 @@ func TestPollingUsesOnlyAllowedRoutes(t *testing.T) {
 		`/access/(permissions|users/[^/]+)`,
 		`/nodes/a/config`,
 		`/cluster/backup(/\w+/included_volumes)?`,
+		// These only calculate, or read a file of QEMU's package.
+		`/cluster/jobs/schedule-analyze`,
+		`/nodes/a/capabilities/qemu/machines`,
 		// These read files below /var.
 		`/nodes/a/(replication|tasks(/[^/]+/log)?)`,
 		`/nodes/[ab]/(tasks|rrddata)`,

@@ -71,6 +71,7 @@ type Manager struct {
 	voters        managed.Cache[voters]
 	options       managed.Cache[options]
 	nodeOptions   managed.Cache[nodeOptions]
+	scheduleGaps  scheduleGaps
 	machineTypes  managed.Cache[[]machineType]
 	grants        managed.Cache[grantHistory]
 	tokenExpiry   managed.Cache[time.Time]

@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"strings"
@@ -16,6 +17,7 @@ type replicationJob struct {
 	Target     word         `json:"target"`
 	IsDisabled strictNumber `json:"disable"`
 	Remove     word         `json:"remove_job"`
+	Schedule   word         `json:"schedule"`
 	LastSync   number       `json:"last_sync"`
 	NextSync   number       `json:"next_sync"`
 	Failures   strictNumber `json:"fail_count"`
@@ -74,6 +76,7 @@ func (m *Manager) fetchReplicas(ctx context.Context, node string) (map[word][]sa
 			LastSuccess: job.LastSync.asTime(),
 			NextRun:     job.NextSync.asTime(),
 			IsSyncing:   job.PID > 0,
+			LongestGap:  m.findLongestGap(ctx, cmp.Or(string(job.Schedule), defaultSchedule)),
 		})
 	}
 	return replicas, err

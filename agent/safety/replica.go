@@ -48,6 +48,8 @@ type Replica struct {
 	LastSuccess time.Time // zero: never
 	NextRun     time.Time // zero: none is scheduled
 	IsSyncing   bool
+	// LongestGap is the most time that its schedule leaves between two runs; 0: not known.
+	LongestGap time.Duration
 }
 
 func (r Replica) isUsable() bool { return r.State == ReplicaCurrent || r.State == ReplicaInterrupted }
@@ -58,7 +60,7 @@ func (r Replica) isRecent() bool {
 
 // Summarize returns what other hosts need to know of the replica.
 func (r Replica) Summarize() guestspec.Replica {
-	return guestspec.Replica{Node: r.Host, SyncedAt: r.LastSuccess.UTC(), DueAt: r.NextRun.UTC(), IsRecent: r.isRecent()}
+	return guestspec.Replica{Node: r.Host, SyncedAt: r.LastSuccess.UTC(), DueAt: r.findLatestRun().UTC(), IsRecent: r.isRecent()}
 }
 
 func (r Replica) describe() string {
@@ -136,4 +138,12 @@ func (p *Protection) applyReplicas(dom *platform.Domain) {
 		}
 		dom.Blockers = blockers
 	}
+}
+
+// findLatestRun returns guestspec.Replica.DueAt.
+func (r Replica) findLatestRun() time.Time {
+	if latest := r.LastSuccess.Add(r.LongestGap); r.LongestGap > 0 && latest.After(r.NextRun) {
+		return latest
+	}
+	return r.NextRun
 }

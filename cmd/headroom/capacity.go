@@ -54,6 +54,8 @@ cannot fail over regardless of capacity, such as pinned ones, do not lower these
 headroom does not restart the VMs of a failed host. With -v, a table for each host says who
 would restart each guest and where, or why nobody could.
 
+N+1 is also tried at the peaks of the last five weeks. -v shows how well these foretold each week.
+
 The third table shows the space in each storage pool, and when its growth will fill it.
 
 With -v, it lists the hosts that could be powered off without losing N+1, even at the highest
@@ -80,7 +82,7 @@ peak of the stored history. A host powers itself off only if power.may_sleep is 
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the verdict is N+1 OK: every VM, also a pinned one, can fail over")
+	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless every VM, also a pinned one, can fail over; an older peak counts only after a quiet week")
 	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
 	c.addScenarioFlags(cmd.Flags())
 	cmd.Args = c.hostMemory.allowUnit(cli.ExactArgs(0))

@@ -287,6 +287,8 @@ func (p *packing) listRefusals(u *unit, hosts []*host) string {
 	others := hosts[len(parts):]
 	if slices.ContainsFunc(others, func(h *host) bool { return h.Closed == "" && p.answers.isUnasked(u, h) }) {
 		parts = append(parts, fmt.Sprintf("not all of the other %d were asked", len(others)))
+	} else if len(others) == 1 {
+		parts = append(parts, others[0].Name+" refuses too")
 	} else if more := len(others); more > 0 {
 		parts = append(parts, fmt.Sprintf("the other %d refuse too", more))
 	}

@@ -203,7 +203,7 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	}
 	switch {
 	case o.lacksCPUs:
-		out.Reason += fmt.Sprintf("; it has only %d CPUs", o.CPUs)
+		out.Reason = fmt.Sprintf("it has only %d CPUs; %s", o.CPUs, out.Reason)
 	case o.preferences > 0:
 		out.Reason += "; a rule prefers it"
 	case o.preferences < 0:

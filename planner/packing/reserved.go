@@ -117,10 +117,17 @@ func (c *Cluster) ListShortReservations() (names []string) {
 }
 
 // WithoutShortReservations returns the cluster with only those that last for more than a week.
-func (c *Cluster) WithoutShortReservations() *Cluster {
+func (c *Cluster) WithoutShortReservations() *Cluster { return c.withoutMatching(c.isShort) }
+
+// WithoutReservationsNamed returns the cluster after the release of some.
+func (c *Cluster) WithoutReservationsNamed(names []string) *Cluster {
+	return c.withoutMatching(func(o Reservation) bool { return o.staysOnHost() && slices.Contains(names, o.Name) })
+}
+
+func (c *Cluster) withoutMatching(isReleased func(Reservation) bool) *Cluster {
 	hosts := make([]*host, len(c.hosts))
 	for i, h := range c.hosts {
-		hosts[i] = c.releaseReservations(h, c.isShort)
+		hosts[i] = c.releaseReservations(h, isReleased)
 	}
 
 	return c.withHosts(hosts)

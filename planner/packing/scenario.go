@@ -182,7 +182,7 @@ func (c *Cluster) newArrivals(s Scenario, models modelsOf) *host {
 	}
 	for k := 0; s.MoreMemory > 0 && k < int(count); k++ {
 		id := planner.VMID(fmt.Sprintf("growth %d of %d", k, c.changes))
-		need := planner.Need{VM: id, Name: fmt.Sprint("new-vm-", k+1), Memory: s.MoreMemory / planner.MiB(count), Profile: idle}
+		need := planner.Need{VM: id, Name: fmt.Sprint("growth-", k+1), Memory: s.MoreMemory / planner.MiB(count), Profile: idle}
 		report.VMs = append(report.VMs, VM{Need: need})
 	}
 	return newHost(report, c.speed, c.now)

@@ -43,6 +43,10 @@ func (o OlderPeaks) DescribeAbove(share float64) string {
 		return "CPU demand " + high
 	}
 
+	if o.High < o.Usual+clearlyMore {
+		return "CPU demand usually reaches " + units.FormatPercent(o.Usual)
+	}
+
 	return fmt.Sprintf("CPU demand usually reaches %s, and %s", units.FormatPercent(o.Usual), high)
 }
 

@@ -63,6 +63,7 @@ var methods = []method{
 	{"GET /cluster/resources", "", (*Cluster).listResources},
 	{"GET /cluster/replication", "", (*Cluster).listReplication},
 	{"GET /nodes/{node}/replication", "", (*Cluster).listReplicationStatus},
+	{"GET /cluster/jobs/schedule-analyze", "", (*Cluster).analyzeSchedule},
 	{"GET /cluster/backup", "Sys.Audit", (*Cluster).listBackupJobs},
 	{"GET /cluster/backup/{id}/included_volumes", "Sys.Audit", (*Cluster).listIncludedGuests},
 	{"GET /cluster/ha/status/current", "Sys.Audit", (*Cluster).getHAStatus},

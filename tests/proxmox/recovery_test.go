@@ -72,6 +72,18 @@ func TestNPlus1FollowsHAToANodeWithoutTheReplica(t *testing.T) {
 	}
 }
 
+func TestWhatIfSendsNoGuestToARemovedNode(t *testing.T) {
+	simulate(t, equalNodes, func(s *simulation) {
+		s.buildSite(newPartlyReplicatedSite())
+		s.startAgents()
+
+		without := must(s.operator.Capacity(s.ctx, api.CapacityQuery{Scenario: api.Scenario{Without: []string{"h2"}}}))
+		if len(without.Hosts[0].Endangered)+len(without.HACommands) > 0 {
+			t.Errorf("without h2: %+v %q", without.Hosts[0].Endangered, without.HACommands)
+		}
+	})
+}
+
 // stopUnderHA sets the requested state "stopped". The caller holds s.mu.
 func (s *simulation) stopUnderHA(vmid int) {
 	s.guests[vmid].stop()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -189,4 +190,20 @@ func (g *guest) reverseReplication(to string) {
 	job := g.findJob(to)
 	delete(g.jobs, to)
 	g.replicas[i], g.jobs[g.node] = g.node, job
+}
+
+// analyzeSchedule follows PVE/API2/Cluster/Jobs.pm, for the only schedule that the mock has.
+func (*Cluster) analyzeSchedule(r *request) (any, error) {
+	start, errStart := strconv.ParseInt(r.FormValue("starttime"), 10, 64)
+	count, errCount := strconv.Atoi(r.FormValue("iterations"))
+	if errStart != nil || errCount != nil || count > 100 {
+		return nil, newServerError("parameter verification failed")
+	}
+
+	var runs []object
+	for at := time.Unix(start, 0).Truncate(syncInterval); len(runs) < count; {
+		at = at.Add(syncInterval)
+		runs = append(runs, object{"timestamp": at.Unix(), "utc": at.UTC().Format(time.ANSIC)})
+	}
+	return runs, nil
 }

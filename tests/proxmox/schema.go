@@ -35,6 +35,7 @@ var knownParameters = map[string][]string{
 	"GET /nodes/{node}/ceph/pool":                 {},
 	"GET /nodes/{node}/ceph/crush":                {},
 	"GET /nodes/{node}/ceph/cmd-safety":           {"service", "id", "action"},
+	"GET /cluster/jobs/schedule-analyze":          {"schedule", "starttime", "iterations"},
 	"GET /cluster/backup":                         {},
 	"GET /cluster/backup/{id}/included_volumes":   {},
 	"GET /cluster/ha/status/manager_status":       {},

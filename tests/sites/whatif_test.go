@@ -81,10 +81,17 @@ func TestNoPurchaseIsAdvisedWhileACordonedHostWouldDo(t *testing.T) {
 			t.Errorf("hv3 is empty:\n%s", text)
 		}
 
+		cordoned := Ask[api.Capacity](s.Hosts[2], "GET /capacity?growth_percent=70", nil)
+
 		Ask[api.Cordon](s.Hosts[2], "DELETE /cordon", nil)
 
 		if c := Ask[api.Capacity](s.Hosts[2], "GET /capacity", nil); !c.Fits {
 			t.Errorf("after the remedy: %s", c.Summary())
+		}
+
+		open := Ask[api.Capacity](s.Hosts[2], "GET /capacity?growth_percent=70", nil)
+		if want := strings.Replace(open.DescribeRemedy(), "add", "uncordon hv3 and add", 1); cordoned.DescribeRemedy() != want {
+			t.Errorf("beside growth, the remedy is %q, want %q", cordoned.DescribeRemedy(), want)
 		}
 	})
 }

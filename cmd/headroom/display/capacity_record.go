@@ -13,7 +13,7 @@ func TabulateRecord(weeks []api.PastWeek) Table {
 		Title: "Expected and actual CPU peaks",
 		Note: api.SummarizeRecord(
 			weeks,
-		) + " Each week was expected from the five before it. Figures are hourly means, in cores.",
+		) + " Each week was expected from up to five before it. Figures are hourly means, in cores.",
 		Head: []string{"Week from", "Usual", "High", "Actual"},
 	}
 

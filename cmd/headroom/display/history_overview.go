@@ -108,6 +108,7 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 	}
 
 	o.addFailoverStep(c)
+	o.addUsualPeakStep(c)
 	if c.Runway != nil && !c.LacksPlaces() {
 		o.addRunway(c)
 		if !c.Comeback.IsShort() {
@@ -119,6 +120,26 @@ func describeState(c *api.Capacity, doubts []string) (o Overview) {
 	}
 	o.State = append(o.State, describeAge(c.AgeS)...)
 	return o
+}
+
+// addUsualPeakStep also takes the colour of a plain OK from the headline.
+func (o *Overview) addUsualPeakStep(c *api.Capacity) {
+	const step = "Add capacity or shrink guests, unless that load has ended for good."
+
+	switch {
+	case !c.FailsAtUsualPeak():
+		return
+	case len(c.Expected.Uncordons) > 0:
+		o.addStep(urgentFailover, "Uncordon "+names.ListFew(c.Expected.Uncordons)+" before that load returns.")
+	case c.Scenario != nil:
+		o.addStep(urgentFailover, step)
+	default:
+		o.addStep(urgentFailover, step+" Try it with `headroom capacity --add-hosts 1`.")
+	}
+
+	if o.Failover == api.VerdictOK {
+		o.Failover = api.VerdictUnknown
+	}
 }
 
 // addFailoverStep adds what would restore N+1.

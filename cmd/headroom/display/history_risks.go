@@ -148,8 +148,7 @@ func (o *Overview) addRiskSteps(faults []api.VerdictCause, w riskWriter) {
 func (o *Overview) addPeakSteps(subjects []string) {
 	for _, guest := range slices.Compact(subjects) {
 		switch guest {
-		case verdict.UsualPeak:
-			o.addStep(urgentFailover, "Add capacity or shrink guests, unless that load has ended for good. Try it with `headroom capacity --add-hosts 1`.")
+		case verdict.UsualPeak: // addUsualPeakStep has it
 		case "":
 			o.addStep(urgentGrowth, "Check whether that peak can return.")
 		default:
