@@ -176,7 +176,7 @@ func (s *search) hasExtraDestination() bool {
 // recordOutgoingLimit returns the decision to stay until a migration has ended.
 func (r *Round) recordOutgoingLimit(d Decision, limit int) Decision {
 	d.VM, d.VMName, d.Cause, d.Considered = "", "", "", nil
-	d.setAction(ActionStay, "%s from this host under way; the limit is %d", units.Count(len(r.h.Outgoing), "migration"), limit)
+	d.setAction(ActionStay, "%s from this host under way; another starts once there are fewer than %d", units.Count(len(r.h.Outgoing), "migration"), limit)
 	d.DecidingFactor = findDecidingFactor(&d, r.p)
 	return d
 }

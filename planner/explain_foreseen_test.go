@@ -23,6 +23,21 @@ func farForecast(now time.Time, demand func(time.Time) float64) predict.Forecast
 	return f
 }
 
+func TestFarForecastCoversADayBesideANewVM(t *testing.T) {
+	old, arrived := testVM("old", 1024, demandShape{level: 1}), testVM("arrived", 1024, demandShape{level: 1})
+	old.Far.CPU = farForecast(time.Now(), steady(1))
+	arrived.CPU.Ready, arrived.Measured = false, false
+
+	for _, vms := range [][]VM{{old, arrived}, {arrived, old}} {
+		h := testHost("h", 16, 1<<16)
+		h.VMs = vms
+
+		if f := HostFarForecast(*h); f.Step*time.Duration(len(f.Steps)) != 24*time.Hour {
+			t.Errorf("with %s first, it has %d steps of %s", vms[0].Name, len(f.Steps), f.Step)
+		}
+	}
+}
+
 // nightly is 0.5 cores, and 6 from 03:00 to 04:00.
 func nightly(at time.Time) float64 {
 	if at.Hour() == 3 {

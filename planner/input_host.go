@@ -110,14 +110,17 @@ func (h *Host) Arriving() int {
 
 // HostForecast forecasts the CPU demand of a host in cores: of its VMs, leases and
 // incoming VMs together. While any data is missing it is not Ready, and says why.
-func HostForecast(h Host) predict.Forecast {
+func HostForecast(h Host) predict.Forecast { return h.sumForecasts(timeGrid{}) }
+
+// sumForecasts takes the grid of the result; empty: that of the first forecast.
+func (h Host) sumForecasts(g timeGrid) predict.Forecast {
 	f := predict.Forecast{Method: "sum", Skill: math.NaN(), Coverage: math.NaN(), PeakCoverage: math.NaN()}
 	if missing := h.missingData(); len(missing) > 0 {
 		f.Why = summariseMissing(missing)
 		return f
 	}
 	h = h.WithAssumedDemand()
-	d := h.resourceLoads(h.forecastGrid()).loads[units.CPU].toDemand()
+	d := h.resourceLoads(cmp.Or(g, h.forecastGrid())).loads[units.CPU].toDemand()
 	f.Step, f.Steps, f.Peak, f.Ready = d.Step, d.Steps, d.Peak, true
 	f.Observed = shortestHistory(h.VMs)
 	return f

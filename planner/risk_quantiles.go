@@ -206,7 +206,7 @@ func HostFarForecast(h Host) predict.Forecast {
 	if !ok {
 		return predict.Forecast{Why: "no VM has a forecast of its next day yet"}
 	}
-	return HostForecast(far)
+	return far.sumForecasts(h.farGrid()) // a VM that has just arrived has another one
 }
 
 // farGrid is the time grid of the first far forecast; empty: there is none.

@@ -211,7 +211,7 @@ func (g *generator) describeStruct(t reflect.Type, typeName string) object {
 	var required []string
 	for _, field := range reflect.VisibleFields(t) {
 		name, option, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if name == "" && field.Anonymous { // its fields follow
+		if name == "-" || name == "" && field.Anonymous { // the fields of an embedded struct follow
 			continue
 		}
 		if name == "" {

@@ -39,7 +39,10 @@ func describeBreaches(breaches []ha.Breach) (out []api.RuleBreach) {
 			reason = "and " + b.Other + " elsewhere, against their affinity"
 		}
 
-		out = append(out, api.RuleBreach{VM: b.Guest.VM, Name: b.Guest.Name, FailedHost: b.From.Host, Host: b.To, Reason: reason})
+		out = append(
+			out,
+			api.RuleBreach{VM: b.Guest.VM, Name: b.Guest.Name, FailedHost: b.From.Host, Host: b.To, Reason: reason},
+		)
 	}
 
 	return out

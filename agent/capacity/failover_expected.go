@@ -41,10 +41,13 @@ func (q *capacityQuery) judgeOlderWeeks(ctx context.Context, c *api.Capacity) *a
 
 	out.High.BreaksFailover = q.breaksFailoverIn(ctx, expected.HighWeek)
 	if out.High.BreaksFailover && !out.IsQuiet {
-		out.Usual.BreaksFailover = expected.UsualWeek == expected.HighWeek || q.breaksFailoverIn(ctx, expected.UsualWeek)
+		out.Usual.BreaksFailover = expected.UsualWeek == expected.HighWeek ||
+			q.breaksFailoverIn(ctx, expected.UsualWeek)
 	}
 
-	if out.Usual.BreaksFailover && len(q.cordoned.ids) > 0 && !q.breaksFailoverIn(ctx, expected.UsualWeek, q.cordoned.ids...) && ctx.Err() == nil {
+	if out.Usual.BreaksFailover && len(q.cordoned.ids) > 0 &&
+		!q.breaksFailoverIn(ctx, expected.UsualWeek, q.cordoned.ids...) &&
+		ctx.Err() == nil {
 		out.Uncordons = q.cordoned.names
 	}
 

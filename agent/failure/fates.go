@@ -44,7 +44,11 @@ func (w *Watcher) ListFates(ctx context.Context, reports capacity.Reports) []api
 
 // predictFates packs the guests of all failed hosts together, so that no two are offered the same capacity.
 // failed has only the operator's wishes.
-func (w *Watcher) predictFates(ctx context.Context, reports capacity.Reports, failed packing.FailedHosts) []packing.Fate {
+func (w *Watcher) predictFates(
+	ctx context.Context,
+	reports capacity.Reports,
+	failed packing.FailedHosts,
+) []packing.Fate {
 	failed.Sent = map[planner.VMID]string{}
 	survivors, isCounted := reports.Received, map[planner.VMID]bool{}
 

@@ -183,7 +183,10 @@ func (c *Checker) findBrokenRules(ctx context.Context) (found findings) {
 			found.addAbout(RuleUnmatched, rule.VM, "VM "+rule.VMName+": "+warning)
 		case warning != "" && rule.State != api.RuleUnmatched:
 			text := "VM " + rule.VMName + ": " + warning
-			found = append(found, Problem{Code: RuleBroken, Subject: rule.VM, Text: text, IsContradiction: rule.IsContradicted})
+			found = append(
+				found,
+				Problem{Code: RuleBroken, Subject: rule.VM, Text: text, IsContradiction: rule.IsContradicted},
+			)
 		}
 	}
 
@@ -254,7 +257,10 @@ func (c *Checker) findStrandedUnderHA(now *state.Snapshot) (found findings) {
 	}
 
 	if len(stranded) > 0 && !c.opts.State.Config().Planner.WaivesFailover {
-		found.add(HACannotRecover, "after its failure, HA could start these guests on no other node: "+names.ListFew(stranded))
+		found.add(
+			HACannotRecover,
+			"after its failure, HA could start these guests on no other node: "+names.ListFew(stranded),
+		)
 	}
 
 	return found

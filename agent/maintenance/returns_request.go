@@ -51,6 +51,15 @@ func (s *Returner) Return() api.Return {
 	return api.Return{Running: s.requests.state.Running, VMs: append([]api.ReturningVM{}, s.requests.state.VMs...)}
 }
 
+// ForgetReturn clears the list of a return that has ended, which a new drain makes untrue.
+func (s *Returner) ForgetReturn() {
+	s.requests.mu.Lock()
+	defer s.requests.mu.Unlock()
+	if !s.requests.state.Running {
+		s.requests.state = api.Return{}
+	}
+}
+
 // BeginReturn begins to ask for the VMs that have left this host in a drain, unless that is under way.
 func (s *Returner) BeginReturn(request api.ReturnRequest) (api.Return, error) {
 	if _, isDraining := s.opts.Commands.Draining(); isDraining {

@@ -19,7 +19,11 @@ func (m *Manager) ListDueBackups(ctx context.Context) (due []api.DueBackup, _ er
 		return nil, nil
 	}
 
-	tasks, err := getFromAPI[[]task](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/tasks?source=all&typefilter="+backupTask)
+	tasks, err := getFromAPI[[]task](
+		ctx,
+		m,
+		"/nodes/"+url.PathEscape(c.node)+"/tasks?source=all&typefilter="+backupTask,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +37,10 @@ func (m *Manager) ListDueBackups(ctx context.Context) (due []api.DueBackup, _ er
 	for i := range schedule.jobs {
 		job := &schedule.jobs[i]
 		if from := job.NextRun.asTime(); from.After(time.Now()) && schedule.coversNode(job, &c) {
-			due = append(due, api.DueBackup{Job: string(job.ID), From: from.UTC(), LastsS: findLastDuration(tasks, from).Seconds()})
+			due = append(
+				due,
+				api.DueBackup{Job: string(job.ID), From: from.UTC(), LastsS: findLastDuration(tasks, from).Seconds()},
+			)
 		}
 	}
 

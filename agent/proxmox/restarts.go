@@ -32,10 +32,19 @@ func (m *Manager) DescribeRestarts(r platform.Restarts) (*guestcmd.Restarts, err
 
 	for _, g := range r.Guests {
 		if !c.online[g.Node] {
-			return nil, fmt.Errorf("guest %.20q cannot be sent to %.70q, which is no online node", vmidOf(g.Reference), g.Node)
+			return nil, fmt.Errorf(
+				"guest %.20q cannot be sent to %.70q, which is no online node",
+				vmidOf(g.Reference),
+				g.Node,
+			)
 		}
 
-		restart := guestcmd.Restart{Guest: findControl(g.Reference), Name: g.Name, Node: g.Node, Volumes: g.Volumes.Checked}
+		restart := guestcmd.Restart{
+			Guest:   findControl(g.Reference),
+			Name:    g.Name,
+			Node:    g.Node,
+			Volumes: g.Volumes.Checked,
+		}
 		out.Guests = append(out.Guests, restart)
 	}
 
@@ -53,7 +62,10 @@ func findControl(reference string) guestcmd.Guest {
 // whyStopLosesData names a disk whose changes QEMU discards when the guest stops; empty: it has none.
 func (d details) whyStopLosesData() string {
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
-		isTemporary := slices.Contains([]string{"1", "on", "yes", "true"}, findProperty(string(d.config[key]), "snapshot"))
+		isTemporary := slices.Contains(
+			[]string{"1", "on", "yes", "true"},
+			findProperty(string(d.config[key]), "snapshot"),
+		)
 		if isTemporary && attachedVolumeKey.MatchString(key) {
 			return "its disk " + key + " has snapshot=1, so a stop discards what was written"
 		}

@@ -60,7 +60,11 @@ func (m *Manager) measureSchedule(ctx context.Context, schedule string) (longest
 	end := from.Add(8 * units.Day)
 
 	for page := 0; page < maxSchedulePages && from.Before(end); page++ {
-		query := url.Values{"schedule": {schedule}, "starttime": {fmt.Sprint(from.Unix())}, "iterations": {fmt.Sprint(runsPerPage)}}
+		query := url.Values{
+			"schedule":   {schedule},
+			"starttime":  {fmt.Sprint(from.Unix())},
+			"iterations": {fmt.Sprint(runsPerPage)},
+		}
 
 		runs, err := getFromAPI[[]run](ctx, m, "/cluster/jobs/schedule-analyze?"+query.Encode())
 		if err != nil || len(runs) == 0 {

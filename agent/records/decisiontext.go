@@ -78,6 +78,9 @@ func describeCause(d *planner.Decision) string {
 	case planner.CauseFollow:
 		return "another VM of its affinity group has migrated"
 	case planner.CauseRule:
+		if len(in.BrokenRules) == 1 {
+			return "a rule is violated on " + host + ": " + in.BrokenRules[0]
+		}
 		return "a placement rule is violated on " + host
 	case planner.CauseMemory:
 		return fmt.Sprintf("%s has allocated %s of its memory", host, units.FormatPercent(in.MemoryShare))

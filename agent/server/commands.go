@@ -127,6 +127,7 @@ func (s *Source) changeDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	}
 	if on { // the operator may just have removed an obstacle
 		s.opts.RequestInventory()
+		s.opts.Returner.ForgetReturn()
 	}
 	if on != was {
 		text := "is being drained: its VMs leave, and it accepts none"

@@ -1,14 +1,17 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/records"
+	"headroom/agent/state"
 	"headroom/planner"
 )
 
@@ -68,7 +71,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 	if r.Outcome != nil {
 		out.Outcome = r.Outcome.Text
 	}
-	if d.Action == planner.ActionApprove {
+	if d.Action == planner.ActionApprove && s.whyRequestEnded(r) == "" {
 		at := s.expiresAt(r)
 		out.ExpiresAt = &at
 	}
@@ -86,6 +89,24 @@ func (s *Source) newFullDecision(r *records.Decision) api.Decision {
 // time begins with the last round that repeated it.
 func (s *Source) expiresAt(r *records.Decision) time.Time {
 	return r.LastAt.Add(s.opts.Config().Planner.ApprovalExpires.Duration).UTC()
+}
+
+// whyRequestEnded says why a request for approval needs no answer any more; empty: it does, until it expires.
+func (s *Source) whyRequestEnded(r *records.Decision) string {
+	h, mode := s.opts.View().Host, s.opts.Policy().Mode
+	asksForApproval := func(vm planner.VM) bool { return cmp.Or(vm.Policy.Mode, mode) == planner.ModeApprove }
+
+	switch vm := state.FindVM(&h, r.Decision.VM); {
+	case len(h.Missing) > 0: // the list of VMs may not be there yet
+		return ""
+	case vm == nil:
+		return "its VM no longer runs on this host"
+	case slices.Contains(h.Outgoing, vm.ID) || vm.History.LastMoved.After(r.LastAt):
+		return "its VM has migrated, or is migrating"
+	case mode != planner.ModeApprove && !slices.ContainsFunc(h.VMs, asksForApproval):
+		return "the mode is " + string(mode) + " now"
+	}
+	return ""
 }
 
 // summarizeRefusals counts the hosts that were refused, by kind of refusal.

@@ -28,13 +28,31 @@ func (c *healthCmd) addStatementFlags(cmd *cobra.Command) {
 		"with --powered-off, also print the commands for guests that would start from a replica")
 	flags.BoolVar(&s.AcceptsTerraform, "accept-terraform", false,
 		"with --powered-off, also print the commands for guests that are held for Terraform")
-	flags.BoolVar(&s.Force, "force", false, "with --powered-off, suspend anti-affinity for the guests that find no other host")
-	flags.BoolVar(&c.restarts, "restart", false, "with --powered-off, run the commands over ssh, and wait until the guests run")
-	flags.StringVar(&c.sshUser, "ssh-user", "root", "log in for --restart as this `user`; any other than root needs sudo without a password")
+	flags.BoolVar(
+		&s.Force,
+		"force",
+		false,
+		"with --powered-off, suspend anti-affinity for the guests that find no other host",
+	)
+	flags.BoolVar(
+		&c.restarts,
+		"restart",
+		false,
+		"with --powered-off, run the commands over ssh, and wait until the guests run",
+	)
+	flags.StringVar(
+		&c.sshUser,
+		"ssh-user",
+		"root",
+		"log in for --restart as this `user`; any other than root needs sudo without a password",
+	)
 }
 
 func hasStatement(cmd *cobra.Command) bool {
-	return slices.ContainsFunc([]string{"powered-off", "accept-data-loss", "accept-terraform", "force", "restart", "ssh-user"}, cmd.Flags().Changed)
+	return slices.ContainsFunc(
+		[]string{"powered-off", "accept-data-loss", "accept-terraform", "force", "restart", "ssh-user"},
+		cmd.Flags().Changed,
+	)
 }
 
 func (c *healthCmd) statePoweredOff(cmd *cobra.Command) (err error) {
@@ -74,7 +92,10 @@ type restartOutcome struct {
 // restartGuests fails unless all guests of the failed host run afterwards.
 func (c *healthCmd) restartGuests(ctx context.Context, stated recovery.Statement, plan api.RestartPlan) (err error) {
 	if len(plan.Commands) > 0 && plan.Restarts == nil {
-		return fmt.Errorf("%w: this agent only prints the commands: upgrade it, or leave out --restart", api.ErrConflict)
+		return fmt.Errorf(
+			"%w: this agent only prints the commands: upgrade it, or leave out --restart",
+			api.ErrConflict,
+		)
 	}
 
 	outcome := restartOutcome{RestartPlan: plan, Results: []recovery.Result{}}
@@ -89,7 +110,10 @@ func (c *healthCmd) restartGuests(ctx context.Context, stated recovery.Statement
 	}
 
 	down := outcome.markRecovered()
-	if err := c.printResult(outcome, func(w *tabwriter.Writer) { writeRestartPlan(w, &outcome.RestartPlan) }); err != nil {
+	if err := c.printResult(
+		outcome,
+		func(w *tabwriter.Writer) { writeRestartPlan(w, &outcome.RestartPlan) },
+	); err != nil {
 		return err
 	}
 

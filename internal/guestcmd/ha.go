@@ -43,5 +43,7 @@ func FormatIsOpen() string {
 func GuardByBoot(bootID, command string) string {
 	const refusal = "echo 'ssh has reached another machine than the one with the agent' >&2; exit 1"
 
-	return `[ "$(cat /proc/sys/kernel/random/boot_id)" = ` + shell.Quote(bootID) + " ] || { " + refusal + "; }\n" + command
+	return `[ "$(cat /proc/sys/kernel/random/boot_id)" = ` + shell.Quote(
+		bootID,
+	) + " ] || { " + refusal + "; }\n" + command
 }

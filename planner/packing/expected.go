@@ -86,7 +86,8 @@ func (c *Cluster) InWeek(week int) *Cluster {
 		}
 
 		demand := *profile.Demand()
-		demand[units.CPU].History = load.CutOlderWeeks(c.now, findLastWeek(profile)).ListSteps(week, risk.HistorySteps, c.now)
+		demand[units.CPU].History = load.CutOlderWeeks(c.now, findLastWeek(profile)).
+			ListSteps(week, risk.HistorySteps, c.now)
 
 		return planner.NewProfile(c.now, demand)
 	}

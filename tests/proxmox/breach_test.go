@@ -51,7 +51,8 @@ func TestRulesThatHAWouldBreakAreRisks(t *testing.T) {
 					t.Errorf("the commands are %q, want %q", got, c.command)
 				}
 
-				if !slices.Equal(forRules.Items, capacity.RuleBreaches) || !slices.Equal(forRules.HACommands, capacity.HACommands) {
+				if !slices.Equal(forRules.Items, capacity.RuleBreaches) ||
+					!slices.Equal(forRules.HACommands, capacity.HACommands) {
 					t.Errorf("rules has %+v, and capacity %+v", forRules, capacity.RuleBreaches)
 				}
 			})
@@ -86,7 +87,8 @@ func TestRandomRulesUnderHA(t *testing.T) {
 				after := s.checkCapacity()
 				s.expectBreachesNamed(after)
 
-				if len(before.HACommands) > 0 && len(after.RuleBreaches) >= len(before.RuleBreaches) || len(after.HACommands) > 0 {
+				if len(before.HACommands) > 0 && len(after.RuleBreaches) >= len(before.RuleBreaches) ||
+					len(after.HACommands) > 0 {
 					t.Errorf("after %q: %+v %q", before.HACommands, after.RuleBreaches, after.HACommands)
 				}
 			})
@@ -112,7 +114,12 @@ func (s *simulation) drawRuledVMs(random *rand.Rand) {
 
 		g := s.addVM(fmt.Sprint("vm", i), node, random.IntN(5) > 0, tagWith(strings.Join(tags, ";")))
 		if g.haState != "" && random.IntN(4) == 0 {
-			rule := object{"rule": g.name(), "type": "node-affinity", "resources": g.serviceID(), "nodes": node + ":2," + other + ":1"}
+			rule := object{
+				"rule":      g.name(),
+				"type":      "node-affinity",
+				"resources": g.serviceID(),
+				"nodes":     node + ":2," + other + ":1",
+			}
 			s.change(func() { s.rules = append(s.rules, rule) })
 		}
 	}
@@ -175,7 +182,12 @@ func TestOlderQEMUIsRefusedOnlyForALiveMigration(t *testing.T) {
 		s.addVM("old", "h1", false, nil)
 		s.startAgents()
 
-		expectAnswer(s.clientOf("h0").PreviewDrain(s.ctx, api.DrainRequest{}))(t, "it runs as the machine pc-i440fx-11.0")
+		expectAnswer(
+			s.clientOf("h0").PreviewDrain(s.ctx, api.DrainRequest{}),
+		)(
+			t,
+			"it runs as the machine pc-i440fx-11.0",
+		)
 
 		if !must(s.clientOf("h1").PreviewDrain(s.ctx, api.DrainRequest{})).Fits || !s.checkCapacity().Fits {
 			t.Error("h1 cannot be drained, or N+1 is not met")

@@ -34,7 +34,12 @@ func playNight(t *testing.T, play func(*night)) {
 		store := must(rolling.OpenFile(filepath.Join(s.dir, "run.json")))
 		defer store.Close()
 
-		n := &night{operatorSSH: &operatorSSH{simulation: s}, store: store, bootTime: 2 * time.Minute, agentDelay: 10 * time.Second}
+		n := &night{
+			operatorSSH: &operatorSSH{simulation: s},
+			store:       store,
+			bootTime:    2 * time.Minute,
+			agentDelay:  10 * time.Second,
+		}
 		n.options = rolling.Options{Timeout: 30 * time.Minute, Reboots: true, RunAsRoot: n.runAsRoot, Update: n.reboot}
 		n.options.Drain.ForS = 900
 		s.change(func() { s.isTidy = true })
@@ -106,7 +111,14 @@ func (n *night) expectRunning(g *guest, node string, isUnderHA bool) {
 	n.t.Helper()
 	n.change(func() {
 		if g.process == nil || g.node != node || g.isIgnored || (g.haState != "") != isUnderHA {
-			n.t.Errorf("%s is on %s; running: %t; HA: %q, ignored: %t", g.name(), g.node, g.process != nil, g.haState, g.isIgnored)
+			n.t.Errorf(
+				"%s is on %s; running: %t; HA: %q, ignored: %t",
+				g.name(),
+				g.node,
+				g.process != nil,
+				g.haState,
+				g.isIgnored,
+			)
 		}
 	})
 }
@@ -135,7 +147,8 @@ func TestMaintainStopsOnlyNamedGuestsThatCannotLeave(t *testing.T) {
 				expectAnswer(fmt.Sprint(err), nil)(t, "with --stop 100")
 
 				n.options.Stop = []string{"*"}
-				if stops := must(n.newConductor().Preview(n.ctx)).Hosts[0].Stops; len(stops) != 1 || stops[0].DowntimeS <= 0 {
+				if stops := must(n.newConductor().Preview(n.ctx)).Hosts[0].Stops; len(stops) != 1 ||
+					stops[0].DowntimeS <= 0 {
 					t.Errorf("the dry run would stop %+v", stops)
 				}
 
@@ -217,7 +230,8 @@ func TestMaintainEndsWithinItsWindowBesideABackup(t *testing.T) {
 			_, err := n.newConductor().Run(n.ctx)
 			stop, _ := errors.AsType[*rolling.StopError](err)
 
-			if stop == nil || stop.Cause != rolling.WindowClosed || isKnown && len(n.rebooted) > 0 || time.Now().After(n.options.Until) {
+			if stop == nil || stop.Cause != rolling.WindowClosed || isKnown && len(n.rebooted) > 0 ||
+				time.Now().After(n.options.Until) {
 				t.Errorf("at %v, after %q: %v", time.Now(), n.rebooted, err)
 			}
 		})

@@ -72,7 +72,9 @@ func TestRestartedGuestsComeHome(t *testing.T) {
 			s.cutPower("h0")
 			time.Sleep(4 * time.Minute)
 
-			if got := fmt.Sprint(s.restartGuests(api.PowerOffStatement{AcceptsDataLoss: true})); got != "map[dns: files: shop:]" {
+			if got := fmt.Sprint(
+				s.restartGuests(api.PowerOffStatement{AcceptsDataLoss: true}),
+			); got != "map[dns: files: shop:]" {
 				t.Fatalf("the errors are %s", got)
 			}
 

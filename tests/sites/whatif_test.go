@@ -90,7 +90,12 @@ func TestNoPurchaseIsAdvisedWhileACordonedHostWouldDo(t *testing.T) {
 		}
 
 		open := Ask[api.Capacity](s.Hosts[2], "GET /capacity?growth_percent=70", nil)
-		if want := strings.Replace(open.DescribeRemedy(), "add", "uncordon hv3 and add", 1); cordoned.DescribeRemedy() != want {
+		if want := strings.Replace(
+			open.DescribeRemedy(),
+			"add",
+			"uncordon hv3 and add",
+			1,
+		); cordoned.DescribeRemedy() != want {
 			t.Errorf("beside growth, the remedy is %q, want %q", cordoned.DescribeRemedy(), want)
 		}
 	})

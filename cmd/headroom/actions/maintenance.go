@@ -106,13 +106,13 @@ var undrainAction = Action{
 	Yes:      "Take VMs again",
 	Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 		_, err := c.SetDrain(ctx, false, "")
-		return "You ended the drain of " + a.Host + ".", err
+		return a.Host + " has no drain any more, neither running nor scheduled.", err
 	},
 }
 
 var returnAction = Action{
 	Question:   func(a Arguments) string { return "Bring the VMs back to " + a.Host + "?" },
-	About:      "This ends the drain. The VMs that left within the last week return, if rules and capacity allow it.",
+	About:      "This ends the drain. The VMs that left within the last week return, if rules and capacity allow it. None returns to a cordoned host.",
 	LocalLimit: "Without an operator certificate, only VMs in mode auto return.",
 	Yes:        "Bring them back", Flags: []Flag{deleteSourceFlag},
 	Give: returnVMs,

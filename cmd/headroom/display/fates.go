@@ -160,7 +160,9 @@ func adviseOnMissingHost(c *api.Capacity) string {
 	host := c.Silent[0].Host
 
 	if c.Silent[0].Reason == api.MissingMaintenance {
-		return "When " + host + " is back from its maintenance, run `headroom undrain --return` on it. " + judgeRemainingHosts(c)
+		return "When " + host + " is back from its maintenance, run `headroom undrain --return` on it. " + judgeRemainingHosts(
+			c,
+		)
 	}
 
 	i := slices.IndexFunc(c.Failures, func(f api.HostFailure) bool { return f.Host == host && f.Cause.IsProven() })

@@ -132,7 +132,9 @@ func (c *namesakeCheck) warnOfSpellings() []string {
 
 	slices.Sort(pairs)
 
-	return []string{"Warning: names that differ only in case are separate series: " + listFew(slices.Compact(pairs)) + "."}
+	return []string{
+		"Warning: names that differ only in case are separate series: " + listFew(slices.Compact(pairs)) + ".",
+	}
 }
 
 // fileReader calls use for each value of a file.

@@ -152,7 +152,10 @@ func (r Runner) awaitRunning(ctx context.Context, guest guestcmd.Restart) error 
 		case err == nil && guestcmd.ReadStatus(output.String()) == guestcmd.Running:
 			return nil
 		case ctx.Err() != nil || time.Now().After(deadline):
-			return errors.Join(errors.New("its start has not failed, but it does not run: see its last task on "+guest.Node), err)
+			return errors.Join(
+				errors.New("its start has not failed, but it does not run: see its last task on "+guest.Node),
+				err,
+			)
 		}
 	}
 }

@@ -24,7 +24,12 @@ func TestAgentCannotWidenTheStatement(t *testing.T) {
 		return err
 	}
 
-	restarts := guestcmd.Restarts{Cluster: "c", FailedNode: "pve3", StatedAt: at.Add(time.Hour), ValidUntil: at.AddDate(1, 0, 0)}
+	restarts := guestcmd.Restarts{
+		Cluster:    "c",
+		FailedNode: "pve3",
+		StatedAt:   at.Add(time.Hour),
+		ValidUntil: at.AddDate(1, 0, 0),
+	}
 	restarts.Guests = []guestcmd.Restart{{Tool: guestcmd.QM, Reference: "100", Node: "pve1"}}
 
 	if _, err := runner.Run(t.Context(), restarts); err == nil || scripts != "" {

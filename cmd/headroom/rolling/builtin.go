@@ -248,7 +248,10 @@ func (c *Conductor) rebootIfNeeded(ctx context.Context, h *HostRecord) error {
 	condition, err := c.reachHost(h).ReadCondition(ctx)
 
 	if condition.FutileReason != "" {
-		c.report(h.Name, fmt.Sprintf("no second reboot, although %.200s: the last one has not changed that", condition.FutileReason))
+		c.report(
+			h.Name,
+			fmt.Sprintf("no second reboot, although %.200s: the last one has not changed that", condition.FutileReason),
+		)
 	}
 
 	switch reason := condition.RebootReason; {

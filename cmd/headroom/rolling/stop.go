@@ -35,7 +35,12 @@ func (h *HostRecord) hasStopped(vm VMRecord) bool {
 }
 
 // runForGuest runs a command on the machine of a host's agent, and returns its output.
-func (c *Conductor) runForGuest(ctx context.Context, h *HostRecord, guest StoppedGuest, command string) (string, error) {
+func (c *Conductor) runForGuest(
+	ctx context.Context,
+	h *HostRecord,
+	guest StoppedGuest,
+	command string,
+) (string, error) {
 	if err := guest.Control.Validate(); err != nil { // the record is a file that anybody may have edited
 		return "", newStop(Blocked, "%v", err)
 	}
@@ -163,7 +168,10 @@ func (c *Conductor) startEach(ctx context.Context, h *HostRecord) error {
 
 		err := c.startGuest(ctx, h, guest)
 		if err != nil && !guest.matchesAny(c.AllowedStopped) {
-			errs = append(errs, fmt.Errorf("%s does not run: %w; start it by hand, or add --allow-stopped", guest.Name, err))
+			errs = append(
+				errs,
+				fmt.Errorf("%s does not run: %w; start it by hand, or add --allow-stopped", guest.Name, err),
+			)
 			continue
 		}
 
@@ -308,5 +316,7 @@ func describeStoppedLeftovers(h *HostRecord) []string {
 		return nil
 	}
 
-	return []string{"to start the guests that the run has shut down, run on " + h.Name + ": `" + strings.Join(commands, "; ") + "`"}
+	return []string{
+		"to start the guests that the run has shut down, run on " + h.Name + ": `" + strings.Join(commands, "; ") + "`",
+	}
 }

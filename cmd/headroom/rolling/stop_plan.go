@@ -67,7 +67,10 @@ func (c *Conductor) considerStop(h *HostRecord, plan *api.DrainPlan, vm api.VM) 
 
 	switch {
 	case isNamed && refusal == "":
-		h.toStop = append(h.toStop, StoppedGuest{VMRecord: guest, Control: vm.Control.Guest, IsUnderHA: vm.Control.IsUnderHA})
+		h.toStop = append(
+			h.toStop,
+			StoppedGuest{VMRecord: guest, Control: vm.Control.Guest, IsUnderHA: vm.Control.IsUnderHA},
+		)
 		removeGuest(plan, vm)
 	case isNamed:
 		remark = "--stop refuses " + vm.Name + ": " + refusal

@@ -47,8 +47,10 @@ func linkToPeriod(p api.Period, tables ...display.Table) {
 
 // historyBody is the page of a timeline.
 type historyBody struct {
-	Name       string
-	IsHost     bool
+	Name   string
+	IsHost bool
+	// Present is the link to the page of the guest or host.
+	Present    string
 	Picker     periodPicker
 	Diagnosis  *diagnosisView
 	Charts     timelineCharts
@@ -57,7 +59,11 @@ type historyBody struct {
 }
 
 func newHistoryBody(t *api.Timeline, picker periodPicker) historyBody {
-	return historyBody{Name: t.Name, IsHost: t.IsHost, Picker: picker, Charts: drawTimeline(t),
+	present := "/vms?search=" + url.QueryEscape(t.Name)
+	if t.IsHost {
+		present = hostLink(t.Name)
+	}
+	return historyBody{Name: t.Name, IsHost: t.IsHost, Present: present, Picker: picker, Charts: drawTimeline(t),
 		Migrations: display.TabulateMigrations(t.Migrations), Missing: display.DescribeMissing(t.Missing)}
 }
 

@@ -50,4 +50,9 @@ func checkLiveUpdates(t *testing.T, tab operatorTab) {
 	tab.evaluate(`document.querySelector("main a").focus(), true`)
 	tab.expectAfterUpdate(drain+plan, "["+focus+", "+vm+".value]", "/plan?mine,web")
 	tab.expectAfterUpdate(drain, "document.activeElement.tagName", "BODY")
+
+	const closed, opened = `<details id="a"></details>`, `<details id="b" open></details>`
+
+	tab.expectAfterUpdate(closed+opened, "(a.open = true, b.open = false)", "false")
+	tab.expectAfterUpdate(closed+opened, "[a.open, b.open]", "true,false")
 }

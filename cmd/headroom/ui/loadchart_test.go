@@ -38,9 +38,9 @@ func TestReadingsHaveTheirDateTheirStepAndYesterday(t *testing.T) {
 	const calm = "24 hours earlier 10 cores (31 %)"
 	readings := strings.Split(chart.Values, "\n")
 	for step, want := range map[int]string{
-		0:   "Tue 3 Mar 13:00: 10 cores (31 %), highest 5 of 15 minutes; " + calm,
+		0:   "Tue 3 Mar 13:00: 10 cores (31 %), busiest 5 minutes of 15 minutes; " + calm,
 		1:   "Tue 3 Mar 13:15: no data; " + calm,
-		96:  "Wed 4 Mar 13:00: forecast 10 cores (31 %); so far 15 cores (47 %), highest 5 of 15 minutes; " + calm,
+		96:  "Wed 4 Mar 13:00: forecast 10 cores (31 %); so far 15 cores (47 %), busiest 5 minutes of 15 minutes; " + calm,
 		100: "Wed 4 Mar 14:00: forecast 10 cores (31 %), up to 70 cores; 24 hours earlier 40 cores (125 %)",
 	} {
 		if readings[step] != want {

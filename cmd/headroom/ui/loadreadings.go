@@ -17,7 +17,7 @@ func describeStep(step time.Duration) string {
 		return "mean of " + display.RoughDuration(step.Seconds())
 	}
 
-	return "highest 5 of " + display.RoughDuration(step.Seconds())
+	return "busiest 5 minutes of " + display.RoughDuration(step.Seconds())
 }
 
 // describeSteps returns a line for each step from the left to the right.
@@ -79,5 +79,6 @@ func nameRepeatedWeek(isUsual bool) string {
 	if isUsual {
 		return "a usual week"
 	}
+
 	return "last week"
 }

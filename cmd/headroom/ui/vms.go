@@ -22,7 +22,9 @@ type vmLine struct {
 	Share      float64 // of its virtual CPUs that it needs, in percent
 	// Slowed is what it has lost in recent incidents.
 	Slowed api.SlowedGuest
-	Labels []display.SizeFinding
+	// LacksIncidents is true if there may be more than Slowed has.
+	LacksIncidents bool
+	Labels         []display.SizeFinding
 }
 
 // SlowTime is for how long it was slowed.
@@ -33,8 +35,6 @@ type vmTable struct {
 	Lines     []vmLine
 	Period    string
 	ShowsHost bool
-	// IsUnknown is true if the platform records nothing from which incidents could be found.
-	IsUnknown bool
 	Gaps      []gap
 	incidents []api.ClusterIncident
 }
@@ -50,7 +50,12 @@ func (s *Server) newVMTable(ctx context.Context, guests []display.PlacedVM) vmTa
 	list, errIncidents := incidents.await(ctx)
 	labels, withoutSizes := awaitSizes(ctx, sizes)
 	t := vmTable{Period: period.Text, incidents: list.Incidents, Gaps: []gap{newGap("The list of incidents", errIncidents), withoutSizes}}
-	t.IsUnknown = s.assessment != nil && !s.assessment.Findings.HasPressure()
+	for _, sentence := range display.DescribeMissing(list.Missing) {
+		t.Gaps = append(t.Gaps, gap{Text: sentence})
+	}
+
+	// A host also has the incidents of the VMs that have left it, so a missing one concerns all.
+	lacksIncidents := errIncidents != nil || len(list.Missing) > 0 || s.assessment != nil && !s.assessment.Findings.HasPressure()
 
 	slowed := map[string]api.SlowedGuest{}
 	for _, guest := range list.Guests {
@@ -60,7 +65,7 @@ func (s *Server) newVMTable(ctx context.Context, guests []display.PlacedVM) vmTa
 
 	for _, vm := range guests {
 		line := newVMLine(vm.Host, vm.OverviewVM)
-		line.Slowed, line.Labels = slowed[vm.ID], labels[vm.ID]
+		line.Slowed, line.LacksIncidents, line.Labels = slowed[vm.ID], lacksIncidents, labels[vm.ID]
 		if caused[vm.ID] > 0 {
 			text := "It caused " + display.Count(caused[vm.ID], "incident") + "."
 			line.Labels = append(line.Labels, display.SizeFinding{Label: "slowed others", Text: text})

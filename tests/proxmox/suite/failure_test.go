@@ -185,7 +185,10 @@ func loseQuorum(c *cluster) {
 	c.onNode(survivor, "%s", strings.Replace(advice, "VOTES", votes, 1))
 
 	c.awaitScript(survivor, failed, web)
-	c.expectSuccess(c.headroom("health --powered-off %s --restart --on %s", failed, survivor), web.Name+" on "+survivor.name+": running")
+	c.expectSuccess(
+		c.headroom("health --powered-off %s --restart --on %s", failed, survivor),
+		web.Name+" on "+survivor.name+": running",
+	)
 	c.failOn(c.checkRunsOn(web, c.nodes[:1], survivor))
 
 	restore()

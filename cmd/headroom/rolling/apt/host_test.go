@@ -130,7 +130,12 @@ func TestConditionNamesTheMachineAndWhatIsUnfinished(t *testing.T) {
 	m.mustRun(`ln -s "/usr/bin/ceph-osd (deleted)" /proc/7/exe`)
 
 	c := m.inspect().Condition
-	if got := fmt.Sprintln(c.BootID, c.RebootReason, c.Unfinished, c.RunsOldCeph); got != "first  [qemu tzdata] true\n" {
+	if got := fmt.Sprintln(
+		c.BootID,
+		c.RebootReason,
+		c.Unfinished,
+		c.RunsOldCeph,
+	); got != "first  [qemu tzdata] true\n" {
 		t.Errorf("the condition is %s", got)
 	}
 }

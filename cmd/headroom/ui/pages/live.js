@@ -1,6 +1,7 @@
 // Replaces the content of the page every few seconds, and shows that a slow page is loading.
 "use strict";
 const every = 5000;
+const isStatic = "static" in document.currentScript.dataset; // the data of an assessment never changes
 let isLoggedOut = false;
 
 // nameElement says what an element is and does, wherever it stands in the page.
@@ -51,7 +52,7 @@ function replaceContent(next) {
 
   const nextFocused = focused === document.body ? undefined : findTwin(focused, next);
   const focusedForm = [...twins.keys()].find((form) => form.contains(focused));
-  for (const details of document.querySelectorAll("details[open]")) next.getElementById(details.id)?.setAttribute("open", "");
+  for (const details of document.querySelectorAll("details[id]")) next.getElementById(details.id)?.toggleAttribute("open", details.open);
   for (const [form, twin] of twins) if (form !== focusedForm) twin.replaceWith(form);
   if (focusedForm && replaceAround(focusedForm, twins.get(focusedForm))) return true;
 
@@ -59,6 +60,13 @@ function replaceContent(next) {
   document.body.replaceChildren(...next.body.childNodes);
   (focusedForm ? focused : nextFocused)?.focus({ preventScroll: true });
   return true;
+}
+
+// noteScrolling returns a function that scrolls the wide tables of the next page as far as those of this one.
+function noteScrolling() {
+  const listTables = () => [...document.querySelectorAll("table")].map((table) => [table, table.parentElement]).flat();
+  const offsets = listTables().map((e) => e.scrollLeft);
+  return () => listTables().forEach((e, i) => offsets[i] && (e.scrollLeft = offsets[i]));
 }
 
 // A question stays as it was read. An update would also swallow a click that has begun, or clear a selection.
@@ -83,7 +91,9 @@ async function update() {
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
     if (!next.getElementById("main")) throw new Error(answer.statusText);
     if (isBusy()) return;
+    const restoreScrolling = noteScrolling();
     if (!replaceContent(next)) throw new Error("the input would be lost");
+    restoreScrolling();
     document.title = next.title;
     if (wasPlaceholder) document.getElementById(location.hash.slice(1))?.scrollIntoView();
     dispatchEvent(new Event("pageupdate"));
@@ -123,7 +133,7 @@ window.navigation?.addEventListener("navigateerror", endProgress);
 (async () => {
   if (document.title.startsWith("Loading")) await update();
   if (document.querySelector("p.pending")) await update();
-  while (!isLoggedOut) {
+  while (!isLoggedOut && (!isStatic || document.title.startsWith("Loading") || document.querySelector("p.pending"))) {
     await new Promise((done) => setTimeout(done, every - performance.now() % every + 10));
     await update();
   }
