@@ -24,7 +24,7 @@ func TestThinMetadataEndsTheRunway(t *testing.T) {
 
 func TestHorizonIsOnlyPromisedIfAllResourcesLast(t *testing.T) {
 	for want, r := range map[string]api.Runway{
-		"memory runs out in January 2027 at the earliest": {State: api.RunwayBeyondYear,
+		"and runs out in January 2027 at the earliest": {State: api.RunwayBeyondYear,
 			Trends: []api.RunwayTrend{{Resource: api.ResourceCPU}, {Resource: api.ResourceMemory, EarliestAt: now}}},
 		"No number of hosts": {State: api.RunwayEnds,
 			Trends: []api.RunwayTrend{{Resource: api.ResourceCPU, State: api.RunwayEnds}, {Resource: api.ResourceStorage, State: api.RunwayEnds}}},

@@ -130,7 +130,8 @@ var kinds = map[Code]kind{
 		remedy: "find the cause with `journalctl -k` and in the VM's log on {host}; if memory ran out, free some before you start the VM again; " +
 			"then run `headroom health --acknowledge --subject {subject}` there"},
 	GuestsLeftOff: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1, waitsForMaintenance: true,
-		remedy: "start them on {host}, unless they run on another host; if they are to stay off, run `headroom health --acknowledge --subject guests_left_off`"},
+		remedy: "start them on {host}, unless they run on another host; " +
+			"if they are to stay off, run `headroom health --acknowledge --subject guests_left_off`"},
 	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
 	GuestsUnmeasured: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, mayRecur: true, waitsForMaintenance: true,

@@ -56,7 +56,8 @@ func TestContainerVolumes(t *testing.T) {
 		for _, disk := range guest.Disks {
 			size += disk.Image.Size
 		}
-		got := fmt.Sprintf("copies %d MiB: %s%s%s;", size>>20, guest.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), drivertest.DescribeObjections(guest), guest.NameJob())
+		got := fmt.Sprintf("copies %d MiB: %s%s%s;", size>>20, guest.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(),
+			drivertest.DescribeObjections(guest), guest.NameJob())
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", config, got, want)
 		}

@@ -60,7 +60,8 @@ func TestGuestWaitsForABackupThatIsDueOrUnknown(t *testing.T) {
 		dueIn(30 * time.Second): {true, true},
 		`"malformed"`:           {false, true},
 	} {
-		if dom := readFirst(t, newNode(t, answers{"backup": jobs})); [2]bool{dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst() != "", dom.NameJob() != ""} != want {
+		dom := readFirst(t, newNode(t, answers{"backup": jobs}))
+		if [2]bool{dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst() != "", dom.NameJob() != ""} != want {
 			t.Errorf("%s: held by %q, waits for %q", jobs, dom.Blockers.KeepCodes(blocker.Held, blocker.Balancer).FormatFirst(), dom.NameJob())
 		}
 	}
@@ -178,7 +179,8 @@ func TestReadOnlyTokenSeesLocalDisks(t *testing.T) {
 			"config":  `{"scsi0":"` + storage + `:vm-100-disk-0,size=32G","ide2":"none,media=cdrom"}`,
 			"storage": `[{"storage":"zfs","type":"zfspool"},{"storage":"nas","type":"nfs"}]`,
 		}}))
-		if got := dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst() + dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst(); !dom.IsMigratable() || !strings.Contains(got, want) ||
+		got := dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst() + dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst()
+		if !dom.IsMigratable() || !strings.Contains(got, want) ||
 			want == "" && got != "" {
 			t.Errorf("%s: %q, %q", storage, got, dom.ExplainUnmovable())
 		}

@@ -29,7 +29,8 @@ func TestLocalTPMStateNeedsNoFlag(t *testing.T) {
 	m := newNode(t, answers{"migrate": `{"running":1,"local_disks":[
 		{"cdrom":0,"drivename":"tpmstate0","is_attached":1,"is_tpmstate":1,"size":4194304,"volid":"local-lvm:vm-100-disk-2"}]}`})
 	if dom := readFirst(t, m); dom.Blockers.Has(blocker.LocalDisks) || dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst() == "" {
-		t.Errorf("migration: %q, failover: %q", dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst())
+		t.Errorf("migration: %q, failover: %q",
+			dom.Blockers.KeepCodes(blocker.LocalDisks).FormatFirst(), dom.Blockers.KeepCodes(blocker.NoFailover).FormatFirst())
 	}
 }
 

@@ -15,6 +15,8 @@ const (
 	installer = "cmd/headroom/install"
 	// packageNames lists the platforms' packages for an update over ssh, in which no driver takes part.
 	packageNames = "cmd/headroom/rolling/apt/packages.go"
+	// guestCommands stop and start guests over ssh. The workstation builds them, because it runs no text of a driver.
+	guestCommands = "internal/guestcmd/guest.go"
 	// testedVersions serves both the drivers and that update.
 	testedVersions = "internal/tested"
 )
@@ -41,7 +43,7 @@ func TestPlatformsStayInTheirDrivers(t *testing.T) {
 					text = n.Value
 				}
 				name := strings.ToLower(managerName.FindString(text))
-				knowers := append(places{openerFile, packageNames, testedVersions, "agent/" + name, installer + "/" + name + ".go"}, readersOfExports...)
+				knowers := append(places{openerFile, packageNames, guestCommands, testedVersions, "agent/" + name, installer + "/" + name + ".go"}, readersOfExports...)
 				if name != "" && !knowers.contains(file) {
 					t.Errorf("%s has %.60s: only a driver and %s may know of a platform", file, text, openerFile)
 				}

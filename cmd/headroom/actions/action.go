@@ -53,8 +53,9 @@ var ByName = map[display.ActionName]Action{
 	display.ActionUnsilence: unsilenceAction,
 	display.ActionPause: {
 		Question: func(Arguments) string { return "Pause migrations in the whole cluster?" },
-		About:    "No host starts a migration by itself until you resume; one that you order still runs. Running migrations complete. Hosts can become overloaded in the meantime.",
-		Yes:      "Pause migrations", IsForCluster: true, TakesReason: true, IsRisky: true,
+		About: "No host starts a migration by itself until you resume; one that you order still runs. " +
+			"Running migrations complete. Hosts can become overloaded in the meantime.",
+		Yes: "Pause migrations", IsForCluster: true, TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.SetPause(ctx, true, a.Reason, 0)
 			return "You paused the migrations of the whole cluster.", err
