@@ -70,6 +70,20 @@ func (g Guest) FormatShutdown() string {
 	return g.formatCommand("shutdown") + " --timeout " + shutdownTimeout
 }
 
+// FormatListPassingDevices returns a command that prints something if the running guest has more disks, interfaces or
+// host devices than its definition. It is empty for a platform that stores each change.
+func (g Guest) FormatListPassingDevices() string {
+	if g.Tool != Virsh {
+		return ""
+	}
+
+	const count = " | grep -cE '^ *<(disk|interface|hostdev) ')"
+
+	live, defined := g.formatCommand("dumpxml"), g.formatCommand("dumpxml", "--inactive")
+
+	return `[ "$(` + live + count + `" -le "$(` + defined + count + `" ] || echo more`
+}
+
 // FormatStart returns a command that starts the guest.
 func (g Guest) FormatStart() string { return g.formatCommand("start") }
 

@@ -15,7 +15,7 @@
   vars:
     # N+1 is reported lost for minutes after a drain, and the next dry run checks the capacity. verdict.yml asks Ceph anew.
     # An upgraded agent reports blind spots that the earlier one had too. The next task waits until it is ready.
-    drain_effects: "{{ ['n_plus_1_lost', 'ceph_degraded', 'backup_lost', 'memory_low', 'planning_suspended', 'host_late', 'guests_unmeasured', 'storage_unmeasured', 'mode_lowered', 'migrations_blocked', 'serf_key_missing', 'pool_unread', 'token_expiring'] + (['contention', 'rule_broken', 'drain_stuck', 'approval_waiting', 'memory_overcommit_too_low', 'storage_space_low', 'thin_metadata_low', 'replication_broken'] if is_drained | bool else []) }}"
+    drain_effects: "{{ ['n_plus_1_lost', 'ceph_degraded', 'backup_lost', 'memory_low', 'planning_suspended', 'host_late', 'guests_unmeasured', 'storage_unmeasured', 'mode_lowered', 'migrations_blocked', 'serf_key_missing', 'pool_unread', 'token_expiring', 'ha_cannot_recover'] + (['contention', 'rule_broken', 'drain_stuck', 'approval_waiting', 'memory_overcommit_too_low', 'storage_space_low', 'thin_metadata_low', 'replication_broken'] if is_drained | bool else []) }}"
     answer: "{{ health.stdout | default('{}', true) | from_json }}"
     blocking: >-
       {%- set known = [] -%}

@@ -36,6 +36,8 @@ type guest struct {
 	isIgnored bool
 	// refusesShutdown means that it does not react to the power button.
 	refusesShutdown bool
+	// shutdownTime is how long it goes on running after that button.
+	shutdownTime time.Duration
 	// haTarget is the node to which HA is migrating it.
 	haTarget string
 	// isRestarting is true while HA has a container shut down for a migration, and after the failure of its node.

@@ -185,6 +185,46 @@ func TestMaintainForcesNoGuestOff(t *testing.T) {
 	})
 }
 
+func TestAbortAwaitsASlowShutdown(t *testing.T) {
+	playNight(t, func(n *night) {
+		slow := n.addVM("slow", "h0", false, passDevice)
+		n.change(func() { slow.shutdownTime = 5 * time.Minute })
+		n.startAgents()
+		n.options.Hosts, n.options.Stop = []string{"h0"}, []string{"slow"}
+
+		interrupted, cancel := context.WithTimeout(n.ctx, time.Minute)
+		defer cancel()
+
+		if _, err := n.newConductor().Run(interrupted); err == nil {
+			t.Fatal("the run has not waited")
+		}
+
+		must(n.newConductor().Abort(n.ctx))
+		time.Sleep(10 * time.Minute)
+		n.expectRunning(slow, "h0", false)
+	})
+}
+
+func TestGuestIsStartedIfAGateStopsTheRunAfterTheUpdate(t *testing.T) {
+	playNight(t, func(n *night) {
+		gpu := n.addVM("gpu", "h0", false, passDevice)
+		n.startAgents()
+
+		var broken error
+
+		n.options.Hosts, n.options.Stop, n.options.Reboots = []string{"h0"}, []string{"gpu"}, false
+		n.options.Check = func(context.Context, rolling.Target) error { return broken }
+		n.options.Update = func(context.Context, rolling.Target) error {
+			broken = errors.New("the update has broken it")
+			return nil
+		}
+
+		_, err := n.newConductor().Run(n.ctx)
+		expectAnswer(fmt.Sprint(err), nil)(t, "the update has broken it")
+		n.expectRunning(gpu, "h0", false)
+	})
+}
+
 // The sources remember for half a minute that the node was offline.
 func TestGuestsReturnToANodeThatHasJustBooted(t *testing.T) {
 	for away := 2 * time.Minute; away < 2*time.Minute+40*time.Second; away += 10 * time.Second {
@@ -260,7 +300,10 @@ func (n *night) playAtRandom(random *rand.Rand) {
 	for i := range 3 + random.IntN(5) {
 		at, name, edit := start{n.nodes[random.IntN(3)], random.IntN(2) == 0}, fmt.Sprint("vm", i), func(*guest) {}
 		if random.IntN(3) == 0 {
-			name, edit = "tied-"+name, passDevice
+			name, edit = "tied-"+name, func(g *guest) {
+				passDevice(g)
+				g.shutdownTime = minutes(3)
+			}
 		}
 
 		starts[n.addVM(name, at.node, at.isUnderHA, edit)] = at

@@ -105,9 +105,17 @@ func (o *operatorSSH) shutDownGuest(call toolCall) error {
 		return cmp.Or(err, errors.New("VM quit/powerdown failed - got timeout"))
 	}
 
-	g.stop()
-	o.addEndedTask(g, "qmshutdown")
-	o.shutDown = append(o.shutDown, g)
+	asked := g.process
+
+	time.AfterFunc(g.shutdownTime, func() {
+		o.change(func() {
+			if g.process == asked {
+				g.stop()
+				o.addEndedTask(g, "qmshutdown")
+				o.shutDown = append(o.shutDown, g)
+			}
+		})
+	})
 
 	return nil
 }

@@ -81,7 +81,7 @@ func TestNoPurchaseIsAdvisedWhileACordonedHostWouldDo(t *testing.T) {
 			t.Errorf("hv3 is empty:\n%s", text)
 		}
 
-		cordoned := Ask[api.Capacity](s.Hosts[2], "GET /capacity?growth_percent=70", nil)
+		cordoned := Ask[api.Capacity](s.Hosts[2], "GET /capacity/what-if?growth_percent=300", nil)
 
 		Ask[api.Cordon](s.Hosts[2], "DELETE /cordon", nil)
 
@@ -89,14 +89,10 @@ func TestNoPurchaseIsAdvisedWhileACordonedHostWouldDo(t *testing.T) {
 			t.Errorf("after the remedy: %s", c.Summary())
 		}
 
-		open := Ask[api.Capacity](s.Hosts[2], "GET /capacity?growth_percent=70", nil)
-		if want := strings.Replace(
-			open.DescribeRemedy(),
-			"add",
-			"uncordon hv3 and add",
-			1,
-		); cordoned.DescribeRemedy() != want {
-			t.Errorf("beside growth, the remedy is %q, want %q", cordoned.DescribeRemedy(), want)
+		open := Ask[api.Capacity](s.Hosts[2], "GET /capacity/what-if?growth_percent=300", nil)
+		if got := cordoned.DescribeRemedy(); !strings.Contains(got, "uncordon hv3 and add") ||
+			cordoned.Remedy.Purchase.Hosts != open.Remedy.Purchase.Hosts {
+			t.Errorf("beside growth, the remedy is %q, and without the cordon %q", got, open.DescribeRemedy())
 		}
 	})
 }

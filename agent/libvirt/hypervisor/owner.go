@@ -56,6 +56,10 @@ func whyNoStop(x *libvirtxml.Domain) string {
 		return managerOf(x.Metadata.XML) + " manages it"
 	}
 
+	if x.OnPoweroff != "" && x.OnPoweroff != "destroy" {
+		return "its setting on_poweroff keeps it from staying off"
+	}
+
 	isTransient := func(disk libvirtxml.DomainDisk) bool { return disk.Transient != nil }
 	if x.Devices != nil && slices.ContainsFunc(x.Devices.Disks, isTransient) {
 		return "it has a transient disk, so a stop discards what was written"

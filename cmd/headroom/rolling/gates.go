@@ -61,6 +61,8 @@ func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 		return false
 	case p.Code == "backup_lost": // a guest without backups raises it by returning from a host that a job covers
 		return false
+	case p.Code == "ha_cannot_recover": // it ends while the run has stopped such a guest, and then begins anew
+		return false
 	case p.Code == "memory_low": // a drain may fill a host, and each dry run checks the memory of its destinations
 		return false
 	case p.Code == "n_plus_1_lost": // it begins and ends minutes after its cause, and each host's dry run checks the capacity

@@ -202,6 +202,7 @@ func (c *Conductor) awaitRecovery(ctx context.Context, h *HostRecord) (api.Rolli
 	if err := c.awaitReboot(ctx, h); err != nil {
 		return "", err
 	}
+	h.hasSettled = true
 	err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
 		if err := c.checkStorageRecovered(ctx, h); err != nil {
 			return err

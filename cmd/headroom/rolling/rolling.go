@@ -124,7 +124,12 @@ type HostRecord struct {
 	Settled      []string `json:"settled,omitempty"`
 	// Stopped are the guests that Options.Stop has yet to restore.
 	Stopped []StoppedGuest `json:"stopped,omitempty"`
+	// Restarted names those that it has started again. Unwilling were asked to shut down, and still ran at the end.
+	Restarted []string       `json:"restarted,omitempty"`
+	Unwilling []StoppedGuest `json:"unwilling,omitempty"`
 
+	// hasSettled is true once no reboot of its update is expected any more.
+	hasSettled bool
 	// toStop are those that the latest dry run of its drain has left to Options.Stop.
 	toStop []StoppedGuest
 }

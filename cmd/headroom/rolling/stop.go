@@ -1,13 +1,14 @@
 package rolling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/internal/guestcmd"
 	"headroom/internal/names"
 )
@@ -18,6 +19,9 @@ import (
 // shutdownTime is how long the guests of a host have to shut down, if Options.Timeout is longer.
 const shutdownTime = 15 * time.Minute
 
+// retryPause is the least time between two requests to shut down or to start a guest.
+const retryPause = time.Minute
+
 // StoppedGuest is one that the run has begun to shut down.
 type StoppedGuest struct {
 	VMRecord
@@ -27,7 +31,16 @@ type StoppedGuest struct {
 	IsUnderHA bool `json:"under_ha,omitempty"`
 	// IsBack is true once it runs again, and only HA still ignores it.
 	IsBack bool `json:"back,omitempty"`
+	// OffBy is until when it may still be shutting down. It is zero once the guest was seen to be off.
+	OffBy time.Time `json:"off_by,omitzero"`
+
+	whyBound string
+	// askedAt and errAsked are those of the last request.
+	askedAt  time.Time
+	errAsked error
 }
+
+func (g StoppedGuest) isSame(other StoppedGuest) bool { return g.ID == other.ID }
 
 // hasStopped reports whether the run has to start a guest again.
 func (h *HostRecord) hasStopped(vm VMRecord) bool {
@@ -81,22 +94,24 @@ func (c *Conductor) stopGuests(ctx context.Context, h *HostRecord) error {
 		return err
 	}
 
-	deadline := time.Now().Add(min(c.Timeout/2, shutdownTime))
+	deadline := time.Now().Add(c.findShutdownTime())
 
 	return c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
-		var errs []error
-		for _, guest := range h.Stopped {
-			errs = append(errs, c.shutDown(ctx, h, guest))
+		var first error
+		for i := range h.Stopped {
+			first = cmp.Or(first, c.shutDown(ctx, h, &h.Stopped[i]))
 		}
 
-		err := errors.Join(errs...)
-		if err != nil && !isStop(err) && time.Now().After(deadline) {
-			return newStop(Blocked, "%v; the run forces no guest off, and it may still shut down", err)
+		if first != nil && !isStop(first) && time.Now().After(deadline) {
+			const text = "%v; the run forces no guest off. If it shuts down later, it stays off until the run continues or is aborted"
+			return newStop(Blocked, text, first)
 		}
 
-		return err
+		return first
 	})
 }
+
+func (c *Conductor) findShutdownTime() time.Duration { return min(c.Timeout/2, shutdownTime) }
 
 // recordStops asks the agent and the platform once more, and notes the guests that run.
 func (c *Conductor) recordStops(ctx context.Context, h *HostRecord) error {
@@ -110,37 +125,61 @@ func (c *Conductor) recordStops(ctx context.Context, h *HostRecord) error {
 			return err
 		}
 
-		known := slices.IndexFunc(h.Stopped, func(other StoppedGuest) bool { return other.ID == guest.ID })
-		if known >= 0 {
-			h.Stopped[known].IsBack = false
-		} else if status == guestcmd.Running {
-			c.report(h.Name, "shutting down "+guest.Name)
+		if status != guestcmd.Running {
+			continue
+		}
+
+		c.report(h.Name, "shutting down "+guest.Name)
+		guest.OffBy = time.Now().Add(c.findShutdownTime())
+
+		if i := slices.IndexFunc(h.Stopped, guest.isSame); i >= 0 { // only the record knows that it is under HA
+			h.Stopped[i].OffBy = guest.OffBy
+		} else {
 			h.Stopped = append(h.Stopped, guest)
 		}
+	}
+
+	for i := range h.Stopped {
+		h.Stopped[i].IsBack = h.Stopped[i].IsBack && !slices.ContainsFunc(h.toStop, h.Stopped[i].isSame)
 	}
 
 	return c.saveRecord()
 }
 
 // shutDown takes a guest one step towards being off, and fails until it is.
-func (c *Conductor) shutDown(ctx context.Context, h *HostRecord, guest StoppedGuest) error {
-	status, err := c.readStatus(ctx, h, guest)
-	if err != nil || status == guestcmd.ShutOff || guest.IsBack {
+func (c *Conductor) shutDown(ctx context.Context, h *HostRecord, guest *StoppedGuest) error {
+	status, err := c.readStatus(ctx, h, *guest)
+	if err != nil || guest.IsBack {
 		return err
 	}
 
-	if guest.IsUnderHA {
-		_, err := c.runForGuest(ctx, h, guest, guest.Control.FormatIgnore()+" && "+guest.Control.FormatIsIgnored())
+	if status == guestcmd.ShutOff {
+		guest.OffBy, guest.askedAt = time.Time{}, time.Time{}
+		return c.saveRecord()
+	}
+
+	if guest.IsUnderHA && guest.askedAt.IsZero() {
+		_, err := c.runForGuest(ctx, h, *guest, guest.Control.FormatIgnore()+" && "+guest.Control.FormatIsIgnored())
 		if err != nil {
 			return fmt.Errorf("HA does not ignore %s yet: %w", guest.Name, err)
 		}
 	}
 
-	if _, err := c.runForGuest(ctx, h, guest, guest.Control.FormatShutdown()); err != nil {
+	if err := c.requestOnce(ctx, h, guest, guest.Control.FormatShutdown()); err != nil {
 		return fmt.Errorf("%s has not shut down: %w", guest.Name, err)
 	}
 
 	return errors.New(guest.Name + " has not shut down")
+}
+
+// requestOnce returns the last result again until retryPause has passed.
+func (c *Conductor) requestOnce(ctx context.Context, h *HostRecord, guest *StoppedGuest, command string) error {
+	if time.Since(guest.askedAt) >= min(retryPause, c.Timeout/10) {
+		guest.askedAt = time.Now()
+		_, guest.errAsked = c.runForGuest(ctx, h, *guest, command)
+	}
+
+	return guest.errAsked
 }
 
 // startGuests undoes stopGuests.
@@ -166,7 +205,12 @@ func (c *Conductor) startEach(ctx context.Context, h *HostRecord) error {
 			continue
 		}
 
-		err := c.startGuest(ctx, h, guest)
+		err := c.startGuest(ctx, h, &h.Stopped[i])
+		if errors.Is(err, errMayShutDown) {
+			errs = append(errs, fmt.Errorf("%s %w", guest.Name, err))
+			continue
+		}
+
 		if err != nil && !guest.matchesAny(c.AllowedStopped) {
 			errs = append(
 				errs,
@@ -182,10 +226,20 @@ func (c *Conductor) startEach(ctx context.Context, h *HostRecord) error {
 	return errors.Join(errs...)
 }
 
+var errMayShutDown = errors.New("may still be shutting down")
+
 // startGuest does nothing if the guest runs on any host, as after an autostart.
-func (c *Conductor) startGuest(ctx context.Context, h *HostRecord, guest StoppedGuest) error {
-	status, errStatus := c.readStatus(ctx, h, guest)
-	if status == guestcmd.Running {
+func (c *Conductor) startGuest(ctx context.Context, h *HostRecord, guest *StoppedGuest) error {
+	status, errStatus := c.readStatus(ctx, h, *guest)
+
+	switch {
+	case status == guestcmd.ShutOff && !guest.OffBy.IsZero():
+		guest.OffBy, guest.askedAt = time.Time{}, time.Time{}
+	case status != guestcmd.Running:
+	case time.Now().Before(guest.OffBy):
+		return errMayShutDown
+	default:
+		h.noteUnwilling(*guest)
 		return nil
 	}
 
@@ -203,10 +257,23 @@ func (c *Conductor) startGuest(ctx context.Context, h *HostRecord, guest Stopped
 		return errors.New("it is neither running nor shut off")
 	}
 
-	c.report(h.Name, "starting "+guest.Name)
-	_, err := c.runForGuest(ctx, h, guest, guest.Control.FormatStart())
+	if guest.askedAt.IsZero() {
+		c.report(h.Name, "starting "+guest.Name)
+	}
+
+	err := c.requestOnce(ctx, h, guest, guest.Control.FormatStart())
+	if err == nil && !slices.Contains(h.Restarted, guest.Name) {
+		h.Restarted = append(h.Restarted, guest.Name)
+	}
 
 	return err
+}
+
+// noteUnwilling is for a running guest. One that was never seen off may yet follow the request, unless HA restarts it.
+func (h *HostRecord) noteUnwilling(guest StoppedGuest) {
+	if !guest.OffBy.IsZero() && !guest.IsUnderHA && !slices.ContainsFunc(h.Unwilling, guest.isSame) {
+		h.Unwilling = append(h.Unwilling, guest)
+	}
 }
 
 // returnToHA first gives the maintenance mode time to end, in which HA would try to move the guest.
@@ -238,17 +305,17 @@ func (c *Conductor) startAfterStop(ctx context.Context, h *HostRecord) string {
 	defer cancel()
 
 	if c.isAtRest(ctx, h) {
-		asked := slices.Clone(h.Stopped)
+		asked, unwilling := slices.Clone(h.Stopped), h.Unwilling
 		_ = c.startEach(ctx, h) // the result names the guests
 
 		for i, guest := range asked { // one that has not shut down may still do so
-			h.Stopped[i].IsBack = guest.IsBack
+			h.Stopped[i].IsBack, h.Stopped[i].askedAt = guest.IsBack, time.Time{}
 		}
 
-		return c.nameGuestsOff(ctx, h)
+		h.Unwilling = unwilling
 	}
 
-	return describeStopped(h.Stopped)
+	return c.nameGuestsOff(ctx, h)
 }
 
 // isAtRest reports whether the host answers, and no update or reboot of the run can be under way.
@@ -264,13 +331,17 @@ func (c *Conductor) isAtRest(ctx context.Context, h *HostRecord) bool {
 
 	hasEnded := h.Reboot == RebootNeedless || h.Reboot == RebootWithheld || h.BootID != "" && h.BootID != status.BootID
 
-	return h.UpdatedAt.IsZero() || hasEnded
+	return h.UpdatedAt.IsZero() || hasEnded || h.hasSettled || h.Stage == api.StageReturning
 }
 
 func (c *Conductor) nameGuestsOff(ctx context.Context, h *HostRecord) string {
 	isRunning := func(guest StoppedGuest) bool {
 		status, _ := c.readStatus(ctx, h, guest) // without an answer, it is named
 		return status == guestcmd.Running
+	}
+
+	if len(h.Stopped) == 0 {
+		return ""
 	}
 
 	off := slices.DeleteFunc(slices.Clone(h.Stopped), isRunning)
@@ -295,28 +366,28 @@ func describeStopped(guests []StoppedGuest) string {
 		return ""
 	}
 
-	return "The run has shut down " + names.ListFew(off) + ", and starts them when it continues, or with --abort."
+	return "Off until the run continues, or with --abort: " + names.ListFew(off) + "."
 }
 
-// describeStoppedLeftovers returns a note on the guests of a host that the run has skipped halfway.
-func describeStoppedLeftovers(h *HostRecord) []string {
-	var commands []string
-
-	for _, guest := range h.Stopped {
-		switch {
-		case guest.Control.Validate() != nil:
-		case guest.IsUnderHA:
-			commands = append(commands, guest.Control.FormatManage())
-		case !guest.IsBack:
-			commands = append(commands, guest.Control.FormatStart())
+// describeStoppedLeftovers has a note for each guest that the run has skipped halfway, or that has not shut down.
+func describeStoppedLeftovers(h *HostRecord) (notes []string) {
+	addNote := func(format string, guest StoppedGuest, command string) {
+		if guest.Control.Validate() == nil {
+			notes = append(notes, fmt.Sprintf(format, guest.Name, h.Name, command))
 		}
 	}
 
-	if len(commands) == 0 {
-		return nil
+	for _, guest := range h.Stopped {
+		if guest.IsUnderHA {
+			addNote("HA still ignores %s; run on %s: `%s`", guest, guest.Control.FormatManage())
+		} else if !guest.IsBack {
+			addNote("the run has shut down %s; to start it, run on %s: `%s`", guest, guest.Control.FormatStart())
+		}
 	}
 
-	return []string{
-		"to start the guests that the run has shut down, run on " + h.Name + ": `" + strings.Join(commands, "; ") + "`",
+	for _, guest := range h.Unwilling {
+		addNote("%s has not shut down; if it still does, run on %s: `%s`", guest, guest.Control.FormatStart())
 	}
+
+	return notes
 }

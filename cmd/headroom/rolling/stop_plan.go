@@ -3,6 +3,7 @@ package rolling
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"headroom/agent/api"
@@ -13,7 +14,9 @@ import (
 
 // PlannedStop is a guest that a run would shut down, and start again.
 type PlannedStop struct {
-	Name      string  `json:"name"`
+	Name string `json:"name"`
+	// Reason says why it cannot migrate.
+	Reason    string  `json:"reason,omitempty"`
 	DowntimeS float64 `json:"downtime_s"`
 }
 
@@ -71,6 +74,11 @@ func (c *Conductor) considerStop(h *HostRecord, plan *api.DrainPlan, vm api.VM) 
 			h.toStop,
 			StoppedGuest{VMRecord: guest, Control: vm.Control.Guest, IsUnderHA: vm.Control.IsUnderHA},
 		)
+
+		if i := findMove(plan, vm); i >= 0 {
+			h.toStop[len(h.toStop)-1].whyBound = plan.Moves[i].Reason
+		}
+
 		removeGuest(plan, vm)
 	case isNamed:
 		remark = "--stop refuses " + vm.Name + ": " + refusal
@@ -133,7 +141,26 @@ func updateVerdicts(plan *api.DrainPlan) {
 func (c *Conductor) planStops(ctx context.Context, plan *HostPlan) {
 	for _, guest := range plan.record.toStop {
 		_, err := c.readStatus(ctx, plan.record, guest)
+		if err == nil {
+			err = c.checkDevices(ctx, plan.record, guest)
+		}
+
 		plan.addObstacle(err)
-		plan.Stops = append(plan.Stops, PlannedStop{Name: guest.Name, DowntimeS: c.estimate(0).Seconds()})
+		plan.Stops = append(plan.Stops, PlannedStop{Name: guest.Name, Reason: guest.whyBound, DowntimeS: c.estimate(0).Seconds()})
 	}
+}
+
+// checkDevices refuses a guest that would start without a device that it has now.
+func (c *Conductor) checkDevices(ctx context.Context, h *HostRecord, guest StoppedGuest) error {
+	command := guest.Control.FormatListPassingDevices()
+	if command == "" {
+		return nil
+	}
+
+	output, err := c.runForGuest(ctx, h, guest, command)
+	if err == nil && output != "" {
+		return fmt.Errorf("--stop refuses %s: it has a device that its definition lacks; attach that with --config too", guest.Name)
+	}
+
+	return err
 }

@@ -31,9 +31,11 @@ func (c *Conductor) sendSummary(ctx context.Context, state api.RollingState, not
 }
 
 func (c *Conductor) summarizeRun(state api.RollingState, notes []string) string {
-	var done, skipped, left []string
+	var done, skipped, left, restarted []string
 
 	for _, h := range c.record.Hosts {
+		restarted = append(restarted, h.Restarted...)
+
 		switch h.Stage {
 		case api.StageDone:
 			done = append(done, h.Name)
@@ -45,17 +47,22 @@ func (c *Conductor) summarizeRun(state api.RollingState, notes []string) string 
 	}
 
 	sentences := []string{"The rolling maintenance " + c.record.ID + " is " + string(state)}
-	addHosts := func(label string, hosts []string) {
-		if len(hosts) > 0 {
-			sentences = append(sentences, label+": "+names.ListFew(hosts))
+	addNames := func(label string, list []string) {
+		if len(list) > 0 {
+			sentences = append(sentences, label+": "+names.ListFew(list))
 		}
 	}
 
-	addHosts("Done", done)
-	addHosts("Skipped", skipped)
-	addHosts("Not done", left)
+	addNames("Done", done)
+	addNames("Skipped", skipped)
+	addNames("Not done", left)
+	addNames("Restarted guests", restarted)
 
-	return strings.Join(append(sentences, notes...), ". ") + "."
+	if len(notes) > 0 {
+		sentences = append(sentences, "Notes: "+strings.Join(strings.Fields(strings.Join(notes, "; ")), " "))
+	}
+
+	return strings.Join(sentences, ". ") + "."
 }
 
 // summarize returns the notes of a summary.
@@ -68,5 +75,5 @@ func (e *StopError) summarize() (notes []string) {
 		notes = append(notes, e.Host+" stays drained")
 	}
 
-	return append(notes, "Cause: "+e.Reason)
+	return append(notes, "cause: "+e.Reason)
 }

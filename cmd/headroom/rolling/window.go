@@ -54,6 +54,7 @@ func (c *Conductor) fitIntoNight(host *HostPlan, start time.Time) {
 	var notes []string
 	if c.checkWindow(start, &host.drain) != nil {
 		notes = append(notes, "it would not end within the window, and waits for the next run")
+		host.Stops = nil
 	} else if host.Note != "" {
 		notes = append(notes, host.Note)
 	}

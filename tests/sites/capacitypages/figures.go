@@ -118,6 +118,11 @@ func (j *judge) checkWhatIf(form url.Values, changed *site) {
 
 	for _, r := range p.failures {
 		h := changed.findHost(r.read(name))
+		if removed := form.Get("without"); r.read(name) == removed { // the same hardware takes its name
+			h = j.site.findHost(removed)
+			j.WrongFigures.expect(h.has == changed.findHost("new-host-1").has, "%s still has %s", p.address, removed)
+		}
+
 		vms += findNumber(r.read("VMs"), `(\d+)`)
 		allocated := findNumber(r.read("Its memory"), `(\d+) % allocated`)
 		gib += allocated / 100 * h.has.gib
