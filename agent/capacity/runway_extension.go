@@ -68,7 +68,7 @@ func (f *forecast) confirmPurchase(growth packing.Scenario, model *packing.HostR
 		extended.overloaded = extended.Cluster.CountOverloaded()
 
 		purchase := newPurchase(model, count)
-		purchase.NeedsMigrations = !extended.hasCapacityAfter(growth)
+		purchase.NeedsMigrations = !extended.hasCapacityAfter(growth) && !extended.hasNoDate()
 		if purchase.NeedsMigrations && (f.IsLate() || !extended.lastsByMigrations(growth)) {
 			return nil
 		}
@@ -88,6 +88,19 @@ func (f *forecast) confirmPurchase(growth packing.Scenario, model *packing.HostR
 		best = try(count)
 	}
 	return best
+}
+
+// hasNoDate judges as a what-if does: each resource alone, by its margin.
+func (f *forecast) hasNoDate() bool {
+	f = new(*f) // findMargin changes it
+	if f.IsLate() || !f.Cluster.HasCapacity() {
+		return false
+	}
+
+	r := f.describeBasis()
+	r.Margin = f.findMargin(true)
+
+	return f.followCPU(r).State != api.RunwayEnds && f.followMemory(r).State != api.RunwayEnds && !f.IsLate()
 }
 
 func newPurchase(model *packing.HostReport, hosts int) *api.RunwayExtension {

@@ -66,7 +66,7 @@ func (c Cluster) listRestrictions(found Recovery) (restrictions []*restriction) 
 		}
 		rule := c.restrictNodes(h.Guest, h.From, k < len(found.Hazards))
 		nodes := formatNodes(rule.Priorities)
-		if nodes == "" {
+		if nodes == "" || k >= len(found.Hazards) && h.Guest.opensRivalsNode(rule, h.From) {
 			continue
 		}
 
@@ -88,6 +88,18 @@ func (c Cluster) listRestrictions(found Recovery) (restrictions []*restriction) 
 		}
 	}
 	return restrictions
+}
+
+// opensRivalsNode reports whether a new rule would trade one breach for another.
+func (g *Guest) opensRivalsNode(rule Rule, from *Node) bool {
+	restricted := g.Resource
+	restricted.Rule = rule
+
+	before := g.ListChoices(from.Open, from.Node)
+	return slices.ContainsFunc(restricted.ListChoices(from.Open, from.Node), func(name string) bool {
+		isClosed := func(rival Relative) bool { return slices.Contains(rival.Nodes, name) }
+		return !slices.Contains(before, name) && slices.ContainsFunc(g.Rivals, isClosed)
+	})
 }
 
 // listPartners returns a guest with the running ones that HA keeps together with it, and their nodes.

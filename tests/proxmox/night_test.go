@@ -317,11 +317,14 @@ func (n *night) playAtRandom(random *rand.Rand) {
 	n.bootTime, n.agentDelay, n.options.Stop = 30*time.Second+minutes(6), minutes(1), []string{"tied-*"}
 	n.options.Before, n.options.After = n.switchMaintenanceMode(true), n.switchMaintenanceMode(false)
 
-	var err error
+	var (
+		result rolling.Result
+		err    error
+	)
 
 	for range 1 + random.IntN(3) {
 		ctx, cancel := context.WithTimeout(n.ctx, minutes(8))
-		_, err = n.newConductor().Run(ctx)
+		result, err = n.newConductor().Run(ctx)
 
 		if err != nil && ctx.Err() == nil {
 			n.t.Errorf("the run has stopped: %v", err)
@@ -336,15 +339,20 @@ func (n *night) playAtRandom(random *rand.Rand) {
 	}
 
 	if err != nil && random.IntN(3) == 0 {
-		_, err = n.newConductor().Abort(n.ctx)
+		result, err = n.newConductor().Abort(n.ctx)
 	} else if err != nil {
-		_, err = n.newConductor().Run(n.ctx)
+		result, err = n.newConductor().Run(n.ctx)
 	}
 
 	n.failOn(err)
 	time.Sleep(2 * time.Minute)
 
 	for g, at := range starts {
+		if notes := fmt.Sprint(result.Notes); strings.Contains(notes, g.name()+" is on ") { // as when a backup delays its return
+			n.t.Log(notes)
+			n.change(func() { at.node = g.node })
+		}
+
 		n.expectRunning(g, at.node, at.isUnderHA)
 	}
 

@@ -191,6 +191,8 @@ func loseQuorum(c *cluster) {
 	)
 	c.failOn(c.checkRunsOn(web, c.nodes[:1], survivor))
 
+	c.awaitFates(survivor, failed, map[guest]api.GuestState{web: "recovered"})
+
 	restore()
 
 	c.expectRunsOn(web, survivor)
