@@ -23,27 +23,6 @@ type forecastMemory struct {
 	mu       sync.Mutex
 	episodes [units.Resources]resource.Episode
 	guests   int
-
-	// charted is the result of findChartedOverload for chartedGuests at chartedAt.
-	charted       *api.Contention
-	chartedGuests int
-	chartedAt     time.Time
-}
-
-// chartedTime is how long an overload in the charts stands. Most lie hours ahead, and finding one sums the weeks of all guests.
-const chartedTime = 30 * time.Second
-
-// findCharted is findChartedOverload, as it was a short time ago with as many guests.
-func (m *forecastMemory) findCharted(now time.Time, h *planner.Host) *api.Contention {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	hasBegun := m.charted != nil && m.charted.At.Before(now)
-	if hasBegun || m.chartedGuests != len(h.VMs) || now.Sub(m.chartedAt) >= chartedTime {
-		m.charted, m.chartedGuests, m.chartedAt = findChartedOverload(now, h), len(h.VMs), now
-	}
-
-	return m.charted
 }
 
 // observe takes the resource of the present outlook. A forecast is forgotten once a guest has left, or it comes true.
@@ -79,7 +58,7 @@ type shortageJudge struct {
 func (s *Source) newShortageJudge(now time.Time, v *state.Snapshot, shown *api.Overview) *shortageJudge {
 	foreseen := shown.Contention
 	if foreseen == nil && v.Host.Complete {
-		foreseen = s.forecasts.findCharted(now, &v.Host)
+		foreseen = findChartedOverload(now, &v.Host)
 	}
 
 	name := ""

@@ -53,13 +53,20 @@ func TestMaintenanceStopsOnlyNamedVMsThatCannotLeave(t *testing.T) {
 
 	s.mustRun(0, "virsh destroy app-transient; await '! headroom vms | grep app-transient'")
 
-	s.mustRun(0, "image extra.qcow2 1; virsh attach-disk app-pinned $(readlink -f extra.qcow2) vdz --subdriver qcow2 --live")
+	s.mustRun(
+		0,
+		"image extra.qcow2 1; virsh attach-disk app-pinned $(readlink -f extra.qcow2) vdz --subdriver qcow2 --live",
+	)
 	s.mustRefuse(0, maintain+"--exec false --stop 'app-*'", "a device that its definition lacks")
 	s.mustRun(0, "virsh destroy app-pinned; start app-pinned")
 	s.awaitMeasured(0)
 
-	out := s.mustRun(0, maintain+`--stop 'app-*' --exec 'test -z "$(virsh list --name)"; virsh domstate --reason app-pinned'`)
-	if !strings.Contains(out, "shut off (shutdown)") || strings.Count(out, "shutting down ") != 1 || strings.Count(out, "starting ") != 1 {
+	out := s.mustRun(
+		0,
+		maintain+`--stop 'app-*' --exec 'test -z "$(virsh list --name)"; virsh domstate --reason app-pinned'`,
+	)
+	if !strings.Contains(out, "shut off (shutdown)") || strings.Count(out, "shutting down ") != 1 ||
+		strings.Count(out, "starting ") != 1 {
 		t.Errorf("want a clean shutdown and a start of app-pinned alone:\n%s", out)
 	}
 

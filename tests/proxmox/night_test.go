@@ -348,7 +348,12 @@ func (n *night) playAtRandom(random *rand.Rand) {
 	time.Sleep(2 * time.Minute)
 
 	for g, at := range starts {
-		if notes := fmt.Sprint(result.Notes); strings.Contains(notes, g.name()+" is on ") { // as when a backup delays its return
+		if notes := fmt.Sprint(
+			result.Notes,
+		); strings.Contains(
+			notes,
+			g.name()+" is on ",
+		) { // as when a backup delays its return
 			n.t.Log(notes)
 			n.change(func() { at.node = g.node })
 		}

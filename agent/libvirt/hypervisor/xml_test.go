@@ -14,6 +14,7 @@ import (
 	"headroom/agent/driver/drivertest"
 	"headroom/agent/platform"
 	"headroom/internal/blocker"
+	"headroom/internal/guestcmd"
 	"headroom/internal/guestspec"
 )
 
@@ -50,10 +51,24 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			c.want.Control = guestcmd.Guest{Tool: guestcmd.Virsh, Reference: c.want.ID}
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+func TestHazardsOfAStopAreReadFromXML(t *testing.T) {
+	for element, want := range map[string]string{
+		"<on_poweroff>destroy</on_poweroff>":           "",
+		"<on_poweroff>restart</on_poweroff>":           "on_poweroff",
+		"<devices><disk><transient/></disk></devices>": "transient disk",
+	} {
+		dom, err := parseDomain("<domain><name>a</name><uuid>1</uuid><vcpu>1</vcpu><memory>1024</memory>" + element + "</domain>")
+		if err != nil || !strings.Contains(dom.StopHazard, want) || want == "" && dom.StopHazard != "" {
+			t.Errorf("%s: %q, %v", element, dom.StopHazard, err)
+		}
 	}
 }
 

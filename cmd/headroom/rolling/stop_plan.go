@@ -146,7 +146,10 @@ func (c *Conductor) planStops(ctx context.Context, plan *HostPlan) {
 		}
 
 		plan.addObstacle(err)
-		plan.Stops = append(plan.Stops, PlannedStop{Name: guest.Name, Reason: guest.whyBound, DowntimeS: c.estimate(0).Seconds()})
+		plan.Stops = append(
+			plan.Stops,
+			PlannedStop{Name: guest.Name, Reason: guest.whyBound, DowntimeS: c.estimate(0).Seconds()},
+		)
 	}
 }
 
@@ -159,7 +162,10 @@ func (c *Conductor) checkDevices(ctx context.Context, h *HostRecord, guest Stopp
 
 	output, err := c.runForGuest(ctx, h, guest, command)
 	if err == nil && output != "" {
-		return fmt.Errorf("--stop refuses %s: it has a device that its definition lacks; attach that with --config too", guest.Name)
+		return fmt.Errorf(
+			"--stop refuses %s: it has a device that its definition lacks; attach that with --config too",
+			guest.Name,
+		)
 	}
 
 	return err
