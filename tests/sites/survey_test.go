@@ -219,6 +219,7 @@ func (h *Host) treatAsOlder(other *Host) {
 
 func TestOlderHostCountsAsChangedAndIsLeftOutOfThePlan(t *testing.T) {
 	runSurveyedSite(t, func(s *Site, asked, other *Host) {
+		time.Sleep(time.Minute) // else the restarted agent's own check of N+1 falls into the count
 		asked.treatAsOlder(other)
 		other.node.RemoveHandler("sheet-planning")
 		beginStep()
