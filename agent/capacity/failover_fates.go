@@ -15,16 +15,17 @@ const (
 	fatesTime    = 8 * time.Second
 )
 
-// addFates says what would become of each guest if its host failed now. It adds nothing if that takes too long.
+// addFates says what would become of each guest if its host failed now. It adds nothing if that takes too long,
+// or if a what-if adds hosts, of which HA knows nothing.
 func (q *capacityQuery) addFates(ctx context.Context, out *api.Capacity) {
-	if out.Scenario != nil || len(q.reports.Received) > maxFateHosts {
+	if q.scenario.Hosts > 0 || len(q.reports.Received) > maxFateHosts {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, fatesTime)
 	defer cancel()
 
-	byHost := q.comparer.NewCluster(ctx).AsExpected().PredictFates()
+	byHost := q.askUntil(ctx).PredictFates()
 	if ctx.Err() != nil {
 		return
 	}

@@ -43,7 +43,8 @@ func TestPlatformsStayInTheirDrivers(t *testing.T) {
 					text = n.Value
 				}
 				name := strings.ToLower(managerName.FindString(text))
-				knowers := append(places{openerFile, packageNames, guestCommands, testedVersions, "agent/" + name, installer + "/" + name + ".go"}, readersOfExports...)
+				knowers := append(places{openerFile, packageNames, guestCommands, testedVersions, "agent/" + name,
+					installer + "/" + name + ".go"}, readersOfExports...)
 				if name != "" && !knowers.contains(file) {
 					t.Errorf("%s has %.60s: only a driver and %s may know of a platform", file, text, openerFile)
 				}

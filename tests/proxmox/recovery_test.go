@@ -78,8 +78,8 @@ func TestWhatIfSendsNoGuestToARemovedNode(t *testing.T) {
 		s.startAgents()
 
 		without := must(s.operator.Capacity(s.ctx, api.CapacityQuery{Scenario: api.Scenario{Without: []string{"h2"}}}))
-		if len(without.Hosts[0].Endangered)+len(without.HACommands) > 0 {
-			t.Errorf("without h2: %+v %q", without.Hosts[0].Endangered, without.HACommands)
+		if loss := without.Hosts[0]; len(loss.Endangered)+len(without.HACommands) > 0 || len(loss.Fates) == 0 {
+			t.Errorf("without h2: %+v %q", loss, without.HACommands)
 		}
 	})
 }
