@@ -67,7 +67,7 @@ func (c Capacity) describeWays() string {
 	}
 
 	if r.Purchase != nil {
-		ways = append(ways, r.Purchase.advise(r.Uncordons))
+		ways = append(ways, r.Purchase.formatAdvice(r.Uncordons))
 	}
 
 	if r.HostsWithMigrations > 0 {

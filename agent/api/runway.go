@@ -211,11 +211,11 @@ func (r Runway) DescribeRemedy() string {
 	case r.TimedOut == RunwayPartExtension:
 		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
 	case r.Extension != nil && r.Extension.NeedsMigrations:
-		return fmt.Sprintf("For %d days of this growth, %s, and make the migrations that the cluster plan will list.", days, r.Extension.advise(r.Uncordons))
+		return fmt.Sprintf("For %d days of this growth, %s, and make the migrations that the cluster plan will list.", days, r.Extension.formatAdvice(r.Uncordons))
 	case r.Extension != nil && r.HasGrowth():
-		return fmt.Sprintf("For %d days of this growth, %s.", days, r.Extension.advise(r.Uncordons))
+		return fmt.Sprintf("For %d days of this growth, %s.", days, r.Extension.formatAdvice(r.Uncordons))
 	case r.Extension != nil:
-		return "To restore N+1, " + r.Extension.advise(r.Uncordons) + "."
+		return "To restore N+1, " + r.Extension.formatAdvice(r.Uncordons) + "."
 	case r.needsHosts():
 		return fmt.Sprintf("No number of hosts like the remaining ones was found to last %d days: try other sizes in a what-if.", days)
 	}
@@ -253,8 +253,8 @@ func (r Runway) HasGrowth() bool {
 	return slices.ContainsFunc(r.Trends, func(t RunwayTrend) bool { return t.Resource != ResourceStorage && t.PerDay > 0 })
 }
 
-// advise returns a clause in the imperative.
-func (e RunwayExtension) advise(cordoned []string) string {
+// formatAdvice returns the purchase as a clause in the imperative.
+func (e RunwayExtension) formatAdvice(cordoned []string) string {
 	if len(cordoned) > 0 {
 		return "uncordon " + names.ListFew(cordoned) + " and add " + e.describe()
 	}

@@ -57,6 +57,10 @@ func listBoundByCPU(own *packing.HostReport, all []*packing.HostReport) (bound [
 		}
 	}
 
+	if len(bound) == 0 {
+		return nil
+	}
+
 	vendor, _, _ := strings.Cut(own.Machine.CPUModel, "-")
 
 	for _, other := range all {

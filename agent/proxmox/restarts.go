@@ -14,12 +14,8 @@ import (
 	"headroom/internal/shell"
 )
 
-// The names come from other hosts, and end up in a root shell.
-var (
-	plainName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	plainVMID  = regexp.MustCompile(`^[1-9]\d{2,8}$`)
-	plainDrive = regexp.MustCompile(`^(ide|sata|scsi)\d{1,2}$`)
-)
+// The name of a drive comes from another host, and ends up in a root shell.
+var plainDrive = regexp.MustCompile(`^(ide|sata|scsi)\d{1,2}$`)
 
 // DescribeRestarts implements driver.RestartAdvisor.
 func (m *Manager) DescribeRestarts(r platform.Restarts) (*guestcmd.Restarts, error) {
@@ -102,7 +98,7 @@ func formatEdit(failedNode, reference string, scripts ...string) string {
 		dir = "lxc"
 	}
 
-	if !plainName.MatchString(failedNode) || !plainVMID.MatchString(vmid) || len(scripts) == 0 {
+	if !guestcmd.IsPlainName(failedNode) || !guestcmd.IsPlainVMID(vmid) || len(scripts) == 0 {
 		return ""
 	}
 

@@ -40,6 +40,12 @@ var (
 	}
 )
 
+// IsPlainName reports whether the name of a cluster, a node or a guest is safe in a root shell.
+func IsPlainName(name string) bool { return plainName.MatchString(name) }
+
+// IsPlainVMID reports whether a word is a vmid, and so safe in a root shell.
+func IsPlainVMID(word string) bool { return plainVMID.MatchString(word) }
+
 // Validate must succeed before any command is used.
 func (g Guest) Validate() error {
 	form, isKnown := referenceForms[g.Tool]

@@ -93,7 +93,7 @@ func (c *Cluster) newHACluster(hosts []*host) (cluster ha.Cluster) {
 		for i := range h.VMs {
 			if vm := &h.VMs[i]; vm.HA != nil {
 				guest := c.newHAGuest(vm, hosts, refusals[0], nodes)
-				guest.Rivals, guest.Companions = relatives.find(&vm.Need, h)
+				guest.Rivals, guest.Companions = relatives.listBoundTo(&vm.Need, h)
 				node.Guests = append(node.Guests, guest)
 				refusals = refusals[1:]
 			} else {

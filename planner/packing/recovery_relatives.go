@@ -28,8 +28,8 @@ func newRelatives(hosts []*host) relatives {
 	return r
 }
 
-// find leaves out the rules that are broken already.
-func (r relatives) find(n *planner.Need, own *host) (rivals, companions []ha.Relative) {
+// listBoundTo leaves out the rules that are broken already.
+func (r relatives) listBoundTo(n *planner.Need, own *host) (rivals, companions []ha.Relative) {
 	zoneRule := planner.NewZoneRule(n.VM, n.AntiAffinity)
 
 	for _, h := range r.hosts {

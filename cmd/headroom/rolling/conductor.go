@@ -107,7 +107,7 @@ func (c *Conductor) runUnderLease(ctx context.Context, finalState api.RollingSta
 	if err != nil {
 		stop := asStop(ctx, err)
 		release(api.RollingStopped, stop.Reason)
-		c.sendSummary(ctx, api.RollingStopped, stop.summarize())
+		c.sendSummary(ctx, api.RollingStopped, stop.listSummaryNotes())
 		return Result{}, stop
 	}
 	release(finalState, "")

@@ -65,8 +65,8 @@ func (c *Conductor) summarizeRun(state api.RollingState, notes []string) string 
 	return strings.Join(sentences, ". ") + "."
 }
 
-// summarize returns the notes of a summary.
-func (e *StopError) summarize() (notes []string) {
+// listSummaryNotes says what the stop has left behind, and its cause.
+func (e *StopError) listSummaryNotes() (notes []string) {
 	if e.GuestsOff != "" {
 		notes = append(notes, strings.TrimSuffix(e.GuestsOff, "."))
 	}
