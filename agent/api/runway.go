@@ -211,7 +211,8 @@ func (r Runway) DescribeRemedy() string {
 	case r.TimedOut == RunwayPartExtension:
 		return fmt.Sprintf("How many more hosts would last %d days is unknown: the search has reached its time limit. Try a number in a what-if.", days)
 	case r.Extension != nil && r.Extension.NeedsMigrations:
-		return fmt.Sprintf("For %d days of this growth, %s, and make the migrations that the cluster plan will list.", days, r.Extension.formatAdvice(r.Uncordons))
+		return fmt.Sprintf("For %d days of this growth, %s, and make the migrations that the cluster plan will list.",
+			days, r.Extension.formatAdvice(r.Uncordons))
 	case r.Extension != nil && r.HasGrowth():
 		return fmt.Sprintf("For %d days of this growth, %s.", days, r.Extension.formatAdvice(r.Uncordons))
 	case r.Extension != nil:
