@@ -20,7 +20,7 @@ type machine struct {
 	env  []string
 }
 
-var systemPath = regexp.MustCompile(`([ <>"])/(etc|boot|run|var|proc)/`)
+var systemPath = regexp.MustCompile(`([ <>="])/(etc|boot|run|var|proc)/`)
 
 // newMachine has booted in the future, so that no file is newer than its kernel.
 func newMachine(t *testing.T) *machine {
