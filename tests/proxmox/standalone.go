@@ -24,6 +24,8 @@ type Standalone struct {
 	Replicated int
 	// HasOverload lets the VM "batch" slow the other guests of pve1 for two hours, two days ago.
 	HasOverload bool
+	// HasNoTiedVMs leaves out the devices and local disks that tie the first guests to their nodes.
+	HasNoTiedVMs bool
 	// Seed chooses other guests.
 	Seed uint64
 }
@@ -57,6 +59,9 @@ func (s Standalone) buildCluster() *Cluster {
 	random := rand.New(rand.NewPCG(1, s.Seed))
 	for i := range s.Guests {
 		g := drawStandaloneGuest(random, i)
+		if s.HasNoTiedVMs && i < len(immobileSettings) {
+			delete(g.config, immobileSettings[i][0])
+		}
 		g.node, g.process = c.nodes[i%s.Nodes], &process{pid: c.inventPID()}
 		if i >= s.Guests-s.Guests/s.Nodes*3/4 {
 			g.node = c.nodes[0]

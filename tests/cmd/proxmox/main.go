@@ -24,6 +24,8 @@ func main() {
 	flag.IntVar(&s.Version, "version", 9, "8 or 9")
 	flag.IntVar(&s.Replicated, "replicated", 0, "number of guests under HA that have a replica on only one node")
 	flag.BoolVar(&s.HasLatency, "latency", false, "answer as slowly as a real node")
+	flag.BoolVar(&s.HasOverload, "overload", false, "let a VM have slowed the guests of pve1 two days ago")
+	flag.BoolVar(&s.HasNoTiedVMs, "untied", false, "tie no VM to its node")
 	addList(&s.Without, "without", "`privileges` that the token lacks")
 	addList(&s.Offline, "offline", "`nodes` that are offline")
 	addList(&s.Unreachable, "unreachable", "`nodes` whose pveproxy is down")
