@@ -133,6 +133,7 @@ func (a *Agent) openHealth() (_ *health.Checker, err error) {
 		Notify:             a.notifier.Enqueue,
 		AcknowledgeLeftOff: func() { a.failures.AcknowledgeLeftOff() },
 		FindProblems:       checker.FindProblems,
+		HasEnded:           checker.HasEnded,
 		FindDamage:         damage.FindProblems,
 		DescribeHost:       checker.DescribeHost,
 		ListSleepingHosts:  func() []api.Sleeper { return a.power.Power().Sleepers },

@@ -39,8 +39,6 @@ type diagnosisCase struct {
 	Resources model.Host
 	Host      usageTable
 	Victim    diagnosedGuest
-	// MayBlameVictim lets the victim be the noisy neighbour, for a question about the whole host.
-	MayBlameVictim bool
 	// Guests are all VMs that the host has measured, including the victim.
 	Guests []diagnosedGuest
 	// HasOnlyPressure is true for a manager's statistics, whose losses are pressure figures, and which have no CPU wait.
@@ -80,13 +78,6 @@ func (c *diagnosisCase) meanOver(steps stepSet, values api.Values) (mean float64
 
 func (c *diagnosisCase) victimMeans(metric api.Metric) api.Values {
 	return c.Victim.Table.Measured[metric].Mean
-}
-
-func (c *diagnosisCase) findExemptVM() string {
-	if c.MayBlameVictim {
-		return ""
-	}
-	return c.Victim.Entry.ID
 }
 
 func (c *diagnosisCase) sizeAt(step int) guestSize {
@@ -185,7 +176,7 @@ func (c *diagnosisCase) explainCPUWait(steps stepSet) api.Incident {
 	}
 	usualOwn := findQuantile(c.ReadBaseline(history.HostKey).Measured[api.MetricHostCPU].Mean, 0.5)
 	ownIncrease := max(0, own-orZero(usualOwn))
-	blamed := blameSuspects(&incident, suspects, c.findExemptVM(), ownIncrease)
+	blamed := blameSuspects(&incident, suspects, ownIncrease)
 	isHostUnusual := ownIncrease >= minHostShare*incident.Limit && ownIncrease > blamed
 	if isHostUnusual || blamed == 0 && own >= incident.Limit/2 {
 		incident.Cause = api.IncidentHostLoad

@@ -131,7 +131,7 @@ func blameStorageUsers(incident *api.Incident, victim string, users []storageUse
 		}
 		suspects = append(suspects, s)
 	}
-	blameSuspects(incident, suspects, "", 0)
+	blameSuspects(incident, suspects, 0)
 	isOtherCause := func(n api.Neighbour) bool { return n.IsCause && n.VM != victim }
 	if incident.Cause == api.IncidentNeighbour && !slices.ContainsFunc(incident.Consumers, isOtherCause) {
 		incident.Cause = api.IncidentOwnLoad

@@ -89,7 +89,7 @@ func (c *diagnosisCase) explainShortage(resource api.Resource, steps stepSet, lo
 		if incident.IsShared {
 			incident.Limit = 0
 		}
-		blameSuspects(&incident, suspects, c.findExemptVM(), 0)
+		blameSuspects(&incident, suspects, 0)
 		if own := c.meanOver(episode, c.Host.Measured[ownShareOf[resource]].Mean); c.isHostCause(&incident, own) {
 			blameHost(&incident, own)
 		}

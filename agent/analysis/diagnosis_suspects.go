@@ -188,8 +188,8 @@ func countKnown(values api.Values) int {
 }
 
 // blameSuspects sets the cause and the consumers of an incident on a full host. It returns the increase of the VMs
-// that it names.
-func blameSuspects(incident *api.Incident, suspects []suspect, exemptVM string, hostIncrease float64) (blamed float64) {
+// that it names. The victim can be one of them, as in the list of incidents: the busiest guest often loses most.
+func blameSuspects(incident *api.Incident, suspects []suspect, hostIncrease float64) (blamed float64) {
 	total, load := hostIncrease, 0.0
 	for _, s := range suspects {
 		total += s.increase
@@ -200,7 +200,7 @@ func blameSuspects(incident *api.Incident, suspects []suspect, exemptVM string, 
 	for i := range suspects {
 		s := &suspects[i]
 		isLarge := s.increase >= leastIncrease
-		if s.VM != exemptVM && isLarge && s.load > unusualFactor*s.ceiling {
+		if isLarge && s.load > unusualFactor*s.ceiling {
 			s.IsCause = true
 			incident.Cause = api.IncidentNeighbour
 			blamed += s.increase

@@ -146,7 +146,7 @@ func (s *Service) diagnoseIncident(ctx context.Context, incident *api.ClusterInc
 		return incidentDiagnosis{Diagnosis: best}, nil
 	}
 
-	c.Victim, c.MayBlameVictim = c.Guests[victim], true // the busiest guest often loses most
+	c.Victim = c.Guests[victim]
 	for _, found := range c.FindIncidents() {
 		isSame := found.Resource == incident.Resource && found.Cause != api.IncidentOwnLimit && found.To.After(incident.From)
 		if isSame && found.AffectedS > best.AffectedS {

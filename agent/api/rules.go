@@ -41,7 +41,18 @@ type VMRules struct {
 	Contradictions map[string]string `json:"contradictions,omitempty"`
 	// WhyStays says why the VM does not migrate for a broken preference.
 	WhyStays string `json:"why_stays,omitempty"`
+	// Transit is leaving or arriving while the VM migrates, and two hosts have it.
+	Transit Transit `json:"transit,omitempty"`
 }
+
+// Transit is the part that a host's copy of a VM has in a migration. It is empty without one.
+type Transit string
+
+// The parts.
+const (
+	TransitLeaving  Transit = "leaving"
+	TransitArriving Transit = "arriving"
+)
 
 // The states of a CheckedRule.
 const (

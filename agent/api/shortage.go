@@ -16,6 +16,8 @@ type PresentLoad struct {
 	Limit float64 `json:"limit"`
 	// Reserved is the most that reservations and arriving VMs will add. Forecast shortages count it, and charts do not.
 	Reserved float64 `json:"reserved,omitempty"`
+	// MayExceed is true if the 90th percentile of the forecast exceeds the limit. It is only set for CPU, while no contention is expected.
+	MayExceed bool `json:"may_exceed,omitempty"`
 }
 
 // Share returns the share of its limit, or 0 without one.

@@ -56,7 +56,9 @@ func (f *findings) addAbout(code Code, subject, text string) {
 type Source interface {
 	Drain() api.Drain
 	Orphans() []api.Orphan
+	Rules() []api.VMRules
 	CheckRules(ctx context.Context, host string) api.RuleReport
+	WhyProposalEnded(r *records.Decision) string
 }
 
 // CheckerOptions are the parts that a Checker looks at.
@@ -86,6 +88,7 @@ type CheckerOptions struct {
 type Checker struct {
 	opts   CheckerOptions
 	damage Damage
+	rules  ruleFindings
 
 	// The rest remembers the previous check, and belongs to the goroutine that calls FindProblems.
 	checks      int
@@ -93,7 +96,6 @@ type Checker struct {
 	contention  [units.Resources]resource.Episode
 	unserved    float64 // View.TotalUnserved, without that of VMs with low priority
 	drainGuests int
-	brokenRules findings
 	hungVMs     hungVMFinder
 	membership  membershipWatch
 	// answeredPools are the names of those that have answered since the start.
@@ -121,14 +123,12 @@ func (c *Checker) Connect(o CheckerOptions) { c.opts = o }
 // FindProblems returns what is wrong with this host now, apart from its Damage.
 func (c *Checker) FindProblems(ctx context.Context) []Problem {
 	now := c.opts.State.Published()
-	if c.checks%ruleCheckEvery == 0 {
-		c.brokenRules = c.findBrokenRules(ctx)
-	}
+	brokenRules := c.listBrokenRules(ctx, c.checks%ruleCheckEvery == 0)
 
 	c.checks++
 	contention := c.findContention(now)
 	found := slices.Concat(
-		c.brokenRules,
+		brokenRules,
 		contention,
 		findLowMemory(now),
 		c.findBlockedRelief(now),

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,8 @@ type Options struct {
 
 	// FindProblems returns what is wrong with this host now. Only Run calls it.
 	FindProblems func(context.Context) []Problem
+	// HasEnded reports whether the subject of a problem of this host has; nil: only the checks tell.
+	HasEnded func(context.Context, Problem) bool
 	// FindDamage returns the problems that are listed even before a check has found them. It must be cheap.
 	FindDamage        func() []Problem
 	DescribeHost      func() HostFacts
@@ -67,6 +70,7 @@ type Monitor struct {
 	openedAt  time.Time
 	latest    atomic.Pointer[snapshot]
 	probing   work.Semaphore
+	endings   endingBoard
 
 	// Run owns the rest.
 	local, shared tracker
@@ -119,7 +123,15 @@ func Open(o Options) (*Monitor, error) {
 // Run checks this host and the cluster until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	cluster.Handle(m.opts.Mesh, methodHealth, m.answerPeer)
+
+	var watching sync.WaitGroup
+	if m.opts.HasEnded != nil {
+		watch := endingWatch{monitor: m}
+		watching.Go(func() { work.Repeat(ctx, endingInterval, endingInterval, watch.tellEndings) })
+	}
+
 	work.Repeat(ctx, m.opts.Interval/2, m.opts.Interval, m.checkOnce)
+	watching.Wait()
 	m.saveState()
 	return nil
 }
@@ -211,6 +223,7 @@ func (m *Monitor) Health() api.Health {
 	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm || p.Code == VMDied })
 	others := slices.DeleteFunc(slices.Clone(last.OfHosts), func(p Problem) bool { return p.HostID == m.opts.ID })
 	problems := dropSuperseded(slices.Concat(local, damage, m.listAlarms(), last.reconciled, others))
+	m.endings.markEnded(problems)
 	hosts := m.opts.Hosts.List()
 	for _, h := range cluster.Filter(hosts, func(h cluster.Host) bool { return h.Failure != nil }) {
 		for i := range problems { // the reporter's text may be a minute old

@@ -76,6 +76,8 @@ type HostFacts struct {
 type request struct {
 	WantsFacts    bool `json:"facts,omitempty"`
 	WantsCallBack bool `json:"call_back,omitempty"`
+	// Ended has the caller's problems whose subjects have ended, and replaces the earlier list; nil: that stands.
+	Ended *[]Problem `json:"ended,omitempty"`
 }
 
 type report struct {
@@ -113,6 +115,11 @@ type answer struct {
 }
 
 func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request) (report, error) {
+	if r.Ended != nil {
+		m.acceptEndings(from, *r.Ended)
+		return report{}, nil
+	}
+
 	out := report{snapshot: *m.latest.Load()}
 	out.OwnDoubts = m.listOwnDoubts(&out.snapshot)
 	if !out.IsReporter {

@@ -171,7 +171,12 @@ func (t tracker) listBegun() []Problem {
 // doubtFindings is how often a fault that has not begun may be found until the verdict is no longer OK: for about four minutes.
 const doubtFindings = 8
 
+// raisesDoubt is false for a fault that begins with the next check, such as a broken rule: it is known, only not listed.
 func (p *trackedProblem) raisesDoubt() bool {
+	if p.Code.findKind().beginDelay == doubtFindings {
+		return false
+	}
+
 	return p.absent == 0 && bits.OnesCount64(p.found) >= doubtFindings && p.Code.Severity() != api.SeverityInfo
 }
 

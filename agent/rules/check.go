@@ -74,6 +74,7 @@ func newCluster(hosts []Host) *cluster {
 // Check says for each rule whether it holds where the VMs run now. If only is the name or ID of a
 // host, it leaves out the rules of other hosts' VMs.
 func Check(hosts []Host, only string) []api.CheckedRule {
+	hosts = dropSecondCopies(hosts)
 	c, out := newCluster(hosts), []api.CheckedRule{}
 	for i := range hosts {
 		h := &hosts[i]

@@ -43,7 +43,7 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 		return out, fmt.Errorf("decision %s: %w: it expired at %s; `headroom plan` shows what is needed now",
 			out.Decision, api.ErrConflict, at.Format(time.RFC3339))
 	}
-	if why := s.whyRequestEnded(&r); why != "" && d.Action == planner.ActionApprove {
+	if why := s.WhyProposalEnded(&r); why != "" && d.Action == planner.ActionApprove {
 		return out, fmt.Errorf("decision %s: %w: %s; `headroom plan` shows what is needed now", out.Decision, api.ErrConflict, why)
 	}
 	if approve && d.Action == planner.ActionAdvise {

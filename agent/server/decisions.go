@@ -71,7 +71,8 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 	if r.Outcome != nil {
 		out.Outcome = r.Outcome.Text
 	}
-	if d.Action == planner.ActionApprove && s.whyRequestEnded(r) == "" {
+	out.Ended = s.WhyProposalEnded(r)
+	if d.Action == planner.ActionApprove && out.Ended == "" {
 		at := s.expiresAt(r)
 		out.ExpiresAt = &at
 	}
@@ -91,8 +92,14 @@ func (s *Source) expiresAt(r *records.Decision) time.Time {
 	return r.LastAt.Add(s.opts.Config().Planner.ApprovalExpires.Duration).UTC()
 }
 
-// whyRequestEnded says why a request for approval needs no answer any more; empty: it does, until it expires.
-func (s *Source) whyRequestEnded(r *records.Decision) string {
+// WhyProposalEnded says why advice or a request for approval needs no answer any more. It is empty while one is
+// needed, until the decision expires, and for other decisions.
+func (s *Source) WhyProposalEnded(r *records.Decision) string {
+	d := &r.Decision
+	if d.Action != planner.ActionApprove && d.Action != planner.ActionAdvise {
+		return ""
+	}
+
 	h, mode := s.opts.View().Host, s.opts.Policy().Mode
 	asksForApproval := func(vm planner.VM) bool { return cmp.Or(vm.Policy.Mode, mode) == planner.ModeApprove }
 
@@ -103,8 +110,12 @@ func (s *Source) whyRequestEnded(r *records.Decision) string {
 		return "its VM no longer runs on this host"
 	case slices.Contains(h.Outgoing, vm.ID) || vm.History.LastMoved.After(r.LastAt):
 		return "its VM has migrated, or is migrating"
-	case mode != planner.ModeApprove && !slices.ContainsFunc(h.VMs, asksForApproval):
+	case d.Action == planner.ActionApprove && mode != planner.ModeApprove && !slices.ContainsFunc(h.VMs, asksForApproval):
 		return "the mode is " + string(mode) + " now"
+	case d.MigrationCause() == planner.CauseRule && !planner.HasBrokenRule(time.Now(), &h):
+		return "no rule is violated on this host any more"
+	case d.MigrationCause() == planner.CauseDrain && !h.Draining:
+		return "the drain has ended"
 	}
 	return ""
 }

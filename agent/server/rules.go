@@ -27,6 +27,12 @@ func (s *Source) Rules() []api.VMRules {
 	for i := range list {
 		out[i] = rules.Describe(&list[i].Domain)
 		out[i].WhyStays = whyStays[out[i].VM]
+
+		if list[i].Domain.Incoming {
+			out[i].Transit = api.TransitArriving
+		} else if slices.Contains(view.Host.Outgoing, planner.VMID(out[i].VM)) {
+			out[i].Transit = api.TransitLeaving
+		}
 	}
 	return out
 }

@@ -58,7 +58,9 @@ type shortageJudge struct {
 func (s *Source) newShortageJudge(now time.Time, v *state.Snapshot, shown *api.Overview) *shortageJudge {
 	foreseen := shown.Contention
 	if foreseen == nil && v.Host.Complete {
-		foreseen = findChartedOverload(now, &v.Host)
+		curves, _ := v.Host.ProjectLoad(now)
+		foreseen = findChartedOverload(&curves)
+		markHighBand(shown.Loads, &curves[units.CPU])
 	}
 
 	name := ""
@@ -72,9 +74,7 @@ func (s *Source) newShortageJudge(now time.Time, v *state.Snapshot, shown *api.O
 }
 
 // findChartedOverload returns the first time at which a chart of the host shows its forecast at the limit, or nil.
-func findChartedOverload(now time.Time, h *planner.Host) (first *api.Contention) {
-	curves, _ := h.ProjectLoad(now)
-
+func findChartedOverload(curves *projection.Load) (first *api.Contention) {
 	for r := range units.Resources {
 		at := curves[r].FindOverload()
 		if !at.IsZero() && (first == nil || at.Before(first.At)) {
@@ -83,6 +83,18 @@ func findChartedOverload(now time.Time, h *planner.Host) (first *api.Contention)
 	}
 
 	return first
+}
+
+// markHighBand notes whether the band of the CPU's chart exceeds the limit.
+func markHighBand(loads []api.PresentLoad, cpu *projection.Curve) {
+	highest := cpu.Near.High
+	for at := cpu.At; at.Before(cpu.FindForecastEnd()); at = at.Add(projection.WeekStep) {
+		highest = max(highest, cpu.EstimateAt(at).High)
+	}
+
+	for i, load := range loads {
+		loads[i].MayExceed = load.Resource == api.ResourceCPU && load.Limit > 0 && highest > load.Limit
+	}
 }
 
 // listShortages returns the most urgent first.
@@ -142,7 +154,7 @@ func hasLastingShortage(shortages []api.Shortage) bool {
 func findResponse(decisions []api.Decision, since time.Time, h *planner.Host) *api.Decision {
 	isOutdating := func(d api.Decision) bool {
 		return d.Action == string(planner.ActionMove) || d.Action == string(planner.ActionFrozen) || d.Answer != "" ||
-			d.VM != "" && state.FindVM(h, planner.VMID(d.VM)) == nil
+			d.Ended != "" || d.VM != "" && state.FindVM(h, planner.VMID(d.VM)) == nil
 	}
 
 	current := decisions

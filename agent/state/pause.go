@@ -109,7 +109,7 @@ func (s *Commands) WhyPaused(now time.Time, nameOf func(planner.HostID) string) 
 	if !p.IsActive(now) {
 		return ""
 	}
-	text := "paused on " + nameOf(p.Host)
+	text := "migrations are paused, by a command on " + nameOf(p.Host)
 	if p.Reason != "" {
 		text += " (" + p.Reason + ")"
 	}

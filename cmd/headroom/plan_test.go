@@ -69,9 +69,9 @@ func TestClusterPlanIsAppliedAndStoppedInTheWebUI(t *testing.T) {
 		expectPage(browser.Confirm(address), http.StatusConflict, "Other steps are being applied")
 
 		time.Sleep(5 * time.Second)
-		browser.Submit(running, nil)
+		expectPage(browser.Submit(running, nil), http.StatusOK, "The plan stops after this step")
 		time.Sleep(time.Minute)
-		expectPage(browser.Get("/plan"), http.StatusOK, `<h1>Applied 0 of 2 steps; 1 started; 1 not started.*<h2>Plan `)
+		expectPage(browser.Get("/plan"), http.StatusOK, `<h1>Applied 1 of 2 steps; 1 not started.*<h2>Plan `)
 		if layout := s.DescribeLayout(); layout != "hv1[b c] hv2[a] hv3[]" {
 			s.T.Errorf("after the stop: %s", layout)
 		}

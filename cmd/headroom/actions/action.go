@@ -11,15 +11,17 @@ import (
 
 // Arguments are what an operator has chosen for an order. Each may be empty.
 type Arguments struct {
-	Host     string // that gets the order
-	What     string // a VM, a decision, a reservation, a sleeper or a mode
-	To       string // a host; empty: the agent chooses
-	Reason   string
-	Hours    string // of a reservation, a maintenance or a silence
-	Drain    DrainOptions
-	Silence  api.Silence
-	Capacity Capacity
-	Rule     api.Rule
+	Host    string // that gets the order
+	What    string // a VM, a decision, a reservation, a sleeper or a mode
+	To      string // a host; empty: the agent chooses
+	Reason  string
+	Hours   string // of a reservation, a maintenance or a silence
+	Drain   DrainOptions
+	Silence api.Silence
+	// SubjectName replaces the subject of Silence in sentences, such as a UUID by a name.
+	SubjectName string
+	Capacity    Capacity
+	Rule        api.Rule
 }
 
 // Action is something that an operator can tell the agent to do.
@@ -53,7 +55,7 @@ var ByName = map[display.ActionName]Action{
 	display.ActionUnsilence: unsilenceAction,
 	display.ActionPause: {
 		Question: func(Arguments) string { return "Pause migrations in the whole cluster?" },
-		About: "No host starts a migration by itself until you resume; one that you order still runs. " +
+		About: "No host starts a migration by itself until you resume; a manual one still runs. " +
 			"Running migrations complete. Hosts can become overloaded in the meantime.",
 		Yes: "Pause migrations", IsForCluster: true, TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {

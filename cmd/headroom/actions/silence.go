@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,7 @@ import (
 )
 
 var silenceAction = Action{
-	Question: func(a Arguments) string { return "Silence " + a.Silence.Scope() + "?" },
+	Question: func(a Arguments) string { return "Silence " + a.describeScope() + "?" },
 	About:    "The problem stays listed, but causes no notification or alert until the silence expires.",
 	Yes:      "Silence it", IsForCluster: true, TakesReason: true, TakesExpiry: true,
 	Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
@@ -22,12 +23,12 @@ var silenceAction = Action{
 		silence := a.Silence
 		silence.Reason, silence.Until = a.Reason, time.Now().Add(time.Duration(hours*float64(time.Hour)))
 		note, err := changeSilences(ctx, c, func(ctx context.Context, host *api.Client) (api.Health, error) { return host.AddSilence(ctx, silence) })
-		return "You silenced " + silence.Scope() + "." + note, err
+		return "You silenced " + a.describeScope() + "." + note, err
 	},
 }
 
 var unsilenceAction = Action{
-	Question: func(a Arguments) string { return "Remove the silence of " + a.Silence.Scope() + "?" },
+	Question: func(a Arguments) string { return "Remove the silence of " + a.describeScope() + "?" },
 	About:    "Matching problems notify and alert again.",
 	Yes:      "Remove the silence", IsForCluster: true,
 	Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
@@ -38,7 +39,7 @@ var unsilenceAction = Action{
 			}
 			return health, err
 		})
-		return "You removed the silence of " + a.Silence.Scope() + "." + note, err
+		return "You removed the silence of " + a.describeScope() + "." + note, err
 	},
 }
 
@@ -67,4 +68,11 @@ func changeSilences(ctx context.Context, c *api.Client, change Request[api.Healt
 		return "", replies[0].Err
 	}
 	return fmt.Sprintf(" The silences of %s are unchanged: repeat this later.", strings.Join(missed, ", ")), nil
+}
+
+func (a Arguments) describeScope() string {
+	named := a.Silence
+	named.Subject = cmp.Or(a.SubjectName, named.Subject)
+
+	return named.Scope()
 }

@@ -18,11 +18,80 @@ func DescribeState(name display.ActionName, c *api.Cluster, a Arguments) string 
 		return cmp.Or(display.DescribePause(c.Pause, c.At), "Migrations are allowed.")
 	case display.ActionDrain, display.ActionUndrain, display.ActionReturn, display.ActionCordon, display.ActionUncordon:
 		return describeAdmission(c, a.Host)
-	case display.ActionMigrate, display.ActionCancelMigration:
+	case display.ActionCancelMigration:
 		return describeRunningMigration(c, a)
+	case display.ActionMigrate:
+		return cmp.Or(describeRunningMigration(c, a), describePauseOverride(c))
 	}
 
 	return ""
+}
+
+func describePauseOverride(c *api.Cluster) string {
+	if !c.Pause.Paused {
+		return ""
+	}
+
+	return display.DescribePause(c.Pause, c.At) + " This migration runs anyway."
+}
+
+// WhyMigrationIsStale says why a question before a manual migration has lost its subject, or returns "".
+func WhyMigrationIsStale(c *api.Cluster, a Arguments) string {
+	source := findHost(c, a.Host)
+	if source == nil || source.Overview == nil {
+		return ""
+	}
+
+	if describeRunningMigration(c, a) != "" {
+		return a.What + " is migrating already"
+	}
+
+	elsewhere := ""
+	for _, vm := range display.ListVMs(c) {
+		switch {
+		case vm.Name != a.What && vm.ID != a.What:
+		case vm.Host == source.Name:
+			return ""
+		default:
+			elsewhere = vm.Host
+		}
+	}
+
+	if elsewhere == "" || slices.Contains(source.Overview.OfflineGuests, a.What) {
+		return ""
+	}
+
+	return a.What + " runs on " + elsewhere + " now"
+}
+
+// NameSubject returns the name of the VM that the subject of a problem stands for, or else the subject.
+func NameSubject(c *api.Cluster, subject string) string {
+	for _, vm := range display.ListVMs(c) {
+		if vm.ID == subject {
+			return vm.Name
+		}
+	}
+
+	return subject
+}
+
+// ListDrainedVMs returns the names of the VMs that have recently left a host in a drain, and are not back.
+func ListDrainedVMs(c *api.Cluster, host string) (away []string) {
+	h := findHost(c, host)
+	if h == nil || h.Overview == nil {
+		return nil
+	}
+
+	for _, m := range h.Overview.Migrations {
+		isBack := slices.ContainsFunc(h.Overview.ListGuests(), func(vm api.OverviewVM) bool { return vm.ID == m.VM })
+		if m.Purpose == "drain" && !isBack && !slices.Contains(away, m.VMName) {
+			away = append(away, m.VMName)
+		}
+	}
+
+	slices.SortFunc(away, names.Compare)
+
+	return away
 }
 
 func findHost(c *api.Cluster, host string) *api.ClusterHost {

@@ -42,10 +42,10 @@ func tellHost(c *api.Cluster, host *Host, now time.Time) Headline {
 	case m != nil:
 		h.addMigration(m)
 		if !isShort {
-			h.Host, h.Resource, h.At = host.Name, cmp.Or(m.Relieves, api.ResourceCPU), now
+			h.Host, h.Resource, h.At = host.Name, cmp.Or(findRelieved(m), api.ResourceCPU), now
 		}
 
-		h.Evidence = cmp.Or(h.Evidence, describeExpectation(m, now))
+		h.Evidence = cmp.Or(h.Evidence, describeExpectation(m, now), describeRisk(host))
 	case len(v.Waiting) > 0:
 		h.addQuestion(host)
 	case isShort:
@@ -113,6 +113,10 @@ func tellShortage(host *Host, now time.Time, states ...api.ShortageState) (Headl
 
 // describeExpectation tells of the forecast that began a migration, if one did.
 func describeExpectation(m *api.Migration, now time.Time) string {
+	if m.ContentionAt == nil && m.Relieves != "" {
+		return fmt.Sprintf("%s was at risk of running short of %s.", m.From, m.Relieves.Describe())
+	}
+
 	if m.ContentionAt == nil {
 		return ""
 	}
@@ -120,6 +124,18 @@ func describeExpectation(m *api.Migration, now time.Time) string {
 	resource := api.Resource(m.Resource).Describe()
 
 	return fmt.Sprintf("%s was expected to run short of %s at %s.", m.From, resource, Clock(*m.ContentionAt, now))
+}
+
+// findRelieved returns the resource that a migration is to free, or "".
+func findRelieved(m *api.Migration) api.Resource { return cmp.Or(m.Relieves, api.Resource(m.Resource)) }
+
+// describeRisk returns "" unless the band of a host's chart exceeds its limit.
+func describeRisk(host *Host) string {
+	if !mayBeShort(host.Overview) {
+		return ""
+	}
+
+	return "If its VMs need more than expected, " + host.Name + " may run short of CPU."
 }
 
 func (h *Headline) addMigration(m *api.Migration) {
@@ -157,7 +173,7 @@ func (h *Headline) addResponse(c *api.Cluster, host *Host, now time.Time) {
 	}
 
 	d := host.Overview.FindResponse()
-	if d == nil {
+	if d == nil || d.Ended != "" || d.Answer != "" {
 		return
 	}
 

@@ -166,7 +166,8 @@ func tellCalm(c *api.Cluster, capacity api.Verdict, hosts []Host, now time.Time)
 	h.Evidence = describeCalm(answered, now)
 
 	if m := FindLatestRelief(c, now); m != nil && m.Outcome == "moved" {
-		relief := fmt.Sprintf("%s migrated to %s at %s, to relieve %s.", m.VMName, m.To, Clock(m.Started, now), m.From)
+		relief := fmt.Sprintf("%s migrated to %s at %s, to free %s on %s.",
+			m.VMName, m.To, Clock(m.Started, now), findRelieved(m).Describe(), m.From)
 		h.Evidence = joinSentences(h.Evidence, relief)
 	}
 
@@ -209,7 +210,7 @@ func describeCalm(hosts []Host, now time.Time) string {
 		case len(h.Overview.NotReady) > 0: // it is paused, or stands alone
 			return h.Name + " is not planning migrations: " + h.Overview.NotReady[0] + "."
 		case mayBeShort(h.Overview):
-			return "If its VMs need more than expected, " + h.Name + " may become overloaded."
+			return describeRisk(&h)
 		}
 	}
 

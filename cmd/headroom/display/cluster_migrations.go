@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -89,7 +90,8 @@ func judgeMigrationEffect(m api.Migration, now time.Time) Verdict {
 		}
 		return Verdict{Plain, "moving", text}
 	case m.Cancelled:
-		return Verdict{Plain, "cancelled", m.Reason}
+		_, operator, _ := strings.Cut(m.Reason, "cancelled ") // as in "the VM runs here: cancelled by alice"
+		return Verdict{Plain, "cancelled", cmp.Or(operator, m.Reason)}
 	case m.Outcome != "moved":
 		return Verdict{Bad, "did not move", m.Reason}
 	case m.Cause == "operator" && m.DecisionID == "": // else the operator has applied advice

@@ -22,7 +22,7 @@ type Diagnosis struct {
 // A finding within one of the incidents that are shown beside it has no period of its own.
 func DescribeDiagnosis(d *api.Diagnosis, shown ...api.ClusterIncident) (out Diagnosis) {
 	for n := range d.Incidents {
-		i := &d.Incidents[n]
+		i := adoptCause(d.Incidents[n], shown)
 		when, isInIncident := describeWhen(d, i, shown)
 		verdict, evidence := describeIncident(d.Name, when, i)
 		if i.Migration == nil && !isInIncident && (!i.From.After(d.From) || !i.To.Before(d.To)) {
@@ -130,11 +130,51 @@ func describeEffect(vm string, i *api.Incident) string {
 	return lost + ", by estimate"
 }
 
+func isPartOf(i *api.Incident, whole *api.ClusterIncident) bool {
+	isSame := whole.Resource == i.Resource && slices.Contains(whole.Hosts, i.Host) && i.Cause != api.IncidentOwnLimit
+
+	return isSame && i.From.Before(whole.To) && i.To.After(whole.From)
+}
+
+// adoptCause gives a finding the culprits of the incident that is shown beside it. The finding has examined another
+// period, so it could name others.
+func adoptCause(i api.Incident, shown []api.ClusterIncident) *api.Incident {
+	canDiffer := i.Cause == api.IncidentNeighbour || i.Cause == api.IncidentOverload
+
+	for _, whole := range shown {
+		cause := whole.Diagnosis
+		if !canDiffer || !isPartOf(&i, &whole) || cause == nil || cause.IsShared != i.IsShared {
+			continue
+		}
+
+		if cause.Cause == api.IncidentNeighbour || cause.Cause == api.IncidentOverload {
+			i.Cause, i.Consumers = cause.Cause, cause.Consumers
+			break
+		}
+	}
+
+	return &i
+}
+
+// classifyCulprits tells a VM's own load from that of its neighbours.
+func classifyCulprits(vm string, i *api.Incident) string {
+	isItself := func(n api.Neighbour) bool { return n.IsCause && n.Name == vm }
+	isOther := func(n api.Neighbour) bool { return n.IsCause && n.Name != vm }
+
+	switch {
+	case !slices.ContainsFunc(i.Consumers, isItself):
+		return "a noisy neighbour"
+	case slices.ContainsFunc(i.Consumers, isOther):
+		return "its own load and a noisy neighbour"
+	}
+
+	return "its own load"
+}
+
 // describeWhen begins a sentence with the time of a finding.
 func describeWhen(d *api.Diagnosis, i *api.Incident, shown []api.ClusterIncident) (when string, isInIncident bool) {
 	for _, whole := range shown {
-		isSame := whole.Resource == i.Resource && slices.Contains(whole.Hosts, i.Host) && i.Cause != api.IncidentOwnLimit
-		if !isSame || !i.From.Before(whole.To) || !i.To.After(whole.From) {
+		if !isPartOf(i, &whole) {
 			continue
 		}
 
@@ -174,7 +214,7 @@ func describeIncident(vm, when string, i *api.Incident) (verdict, evidence strin
 	verdict = fmt.Sprintf("%s waited for %s on %s", vm, i.Resource.Describe(), i.Host)
 	switch i.Cause {
 	case api.IncidentNeighbour:
-		return verdict + " because of a noisy neighbour: " + describeCulprits(i) + ".", evidence + "."
+		return verdict + " because of " + classifyCulprits(vm, i) + ": " + describeCulprits(i) + ".", evidence + "."
 	case api.IncidentHostLoad:
 		if m := i.Copy; m != nil {
 			return fmt.Sprintf("%s because of the migration of %s from %s to %s.", verdict, m.VMName, m.From, m.To),

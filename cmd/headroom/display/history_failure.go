@@ -25,6 +25,8 @@ func JudgeFailure(c *api.Capacity, l *api.Loss) Failure {
 		return Failure{api.VerdictNotOK, "the quorum is lost", "no quorum"}
 	case l.HasTimedOut, l.IsAssumed:
 		return Failure{api.VerdictUnknown, "unknown", "unknown"}
+	case !l.Fits && lacksCapacityData(c):
+		return Failure{api.VerdictUnknown, "unknown: it depends on the hosts that have not answered", "unknown"}
 	case l.FitsAtMeasuredUse:
 		return Failure{api.VerdictNotOK, "they fit only at measured use", "at measured use"}
 	case !l.Fits:
@@ -36,6 +38,17 @@ func JudgeFailure(c *api.Capacity, l *api.Loss) Failure {
 	}
 
 	return Failure{api.VerdictOK, "all guests fit elsewhere", "yes"}
+}
+
+// lacksCapacityData reports whether a host that has not answered may be able to take guests.
+func lacksCapacityData(c *api.Capacity) bool {
+	return slices.ContainsFunc(c.Silent, func(h api.SilentHost) bool {
+		isDown := slices.ContainsFunc(c.Failures, func(f api.HostFailure) bool {
+			return f.Host == h.Host && f.Cause.IsProven()
+		})
+
+		return !isDown && h.Reason != api.MissingMaintenance
+	})
 }
 
 // countStranded agrees with the list of fates, which also has the guests that HA sends where they cannot start.

@@ -55,7 +55,25 @@ func AwaitsOperator(p *api.ClusterPlan) bool {
 	return p != nil && slices.ContainsFunc(p.Steps, func(s api.PlanStep) bool { return s.Mode != "auto" || !s.QuietUntil.IsZero() })
 }
 
+// describeAbsentFromPlan leaves out the hosts that DescribeIncompletePlan names. p may be nil.
+func describeAbsentFromPlan(p *api.ClusterPlan) (notes []string) {
+	if p == nil {
+		return nil
+	}
+
+	for _, h := range p.Missing {
+		if h.Reason != api.MissingTooOld {
+			notes = append(notes, fmt.Sprintf("%s is not part of the plan: %s.", h.Host, h.Problem))
+		}
+	}
+
+	return notes
+}
+
 func summarisePlan(p *api.ClusterPlan) string {
+	if len(p.Steps) == 0 && len(describeAbsentFromPlan(p)) > 0 {
+		return "The cluster's plan has no migrations between the hosts that answered."
+	}
 	if len(p.Steps) == 0 {
 		return "The cluster's plan has no migrations."
 	}
@@ -180,11 +198,7 @@ func listPlanNotes(p *api.ClusterPlan) (notes []string) {
 			notes = append(notes, h.Name+" is overloaded, which hides part of its demand. It may need more migrations afterwards.")
 		}
 	}
-	for _, h := range p.Missing {
-		if h.Reason != api.MissingTooOld {
-			notes = append(notes, fmt.Sprintf("%s is not part of the plan: %s.", h.Host, h.Problem))
-		}
-	}
+	notes = append(notes, describeAbsentFromPlan(p)...)
 	notes = append(notes, DescribeIncompletePlan(p)...)
 	if p.IsTruncated {
 		notes = append(notes, "The search has reached its limit. Apply these steps, and then plan again.")

@@ -216,7 +216,7 @@ func (r *Report) addPlan(a *api.Assessment) []Table {
 		r.Notes = append(r.Notes, "The cluster's plan is missing: "+a.PlanProblem+".")
 	}
 	if !AwaitsOperator(a.Plan) {
-		r.Notes = append(r.Notes, DescribeIncompletePlan(a.Plan)...)
+		r.Notes = slices.Concat(r.Notes, describeAbsentFromPlan(a.Plan), DescribeIncompletePlan(a.Plan))
 		return nil
 	}
 	plan := DescribePlan(a.Plan)

@@ -189,6 +189,10 @@ func describeUnusual(v *api.Overview, state api.HostState) (notes []Note) {
 // mayBeShort reports whether the VMs could need more than the host has, although that is
 // not likely.
 func mayBeShort(v *api.Overview) bool {
+	if slices.ContainsFunc(v.Loads, func(load api.PresentLoad) bool { return load.MayExceed }) {
+		return true
+	}
+
 	return slices.ContainsFunc(slices.Concat(v.Soon.P90, v.Day.P90), func(cores *float64) bool { return cores != nil && *cores > v.UsableCores })
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/actions"
@@ -26,8 +27,10 @@ type askBody struct {
 	Targets      []actions.Target // empty: there is no choice
 	Decision     *api.Decision
 	DecisionLink string
-	Preview      *drainPreview
-	Auto         *autoPreview
+	// Away are the VMs that a return is about, as far as the latest migrations tell.
+	Away    []string
+	Preview *drainPreview
+	Auto    *autoPreview
 	// RuleChange replaces the form where headroom cannot change rules.
 	RuleChange *ruleChange
 }
@@ -84,6 +87,7 @@ func (s *Server) readAction(r *http.Request, form url.Values) (p pendingAction, 
 		return p, fmt.Errorf("%w: there is no action %s", api.ErrNotFound, p.name)
 	}
 	c, err := s.opts.Client.Cluster(r.Context(), 0)
+	p.args.SubjectName = actions.NameSubject(&c, p.args.Silence.Subject)
 	if p.cluster = &c; err != nil || p.action.IsForCluster {
 		return p, err
 	}
@@ -135,6 +139,10 @@ func (s *Server) askAction(r *http.Request, fields url.Values) (question, error)
 		q.details = body.Auto.destinations
 	case p.name == display.ActionAddRule, p.name == display.ActionRemoveRule:
 		s.checkRuleQuestion(ctx, &p, body)
+	case p.name == display.ActionReturn:
+		body.Away = actions.ListDrainedVMs(p.cluster, p.args.Host)
+	case p.name == display.ActionMigrate:
+		body.refuseIfStale(actions.WhyMigrationIsStale(p.cluster, p.args))
 	case p.action.IsAnswer:
 		d, err := p.client.Decision(ctx, p.args.What)
 		if err != nil {
@@ -142,9 +150,29 @@ func (s *Server) askAction(r *http.Request, fields url.Values) (question, error)
 		}
 		body.Decision, body.DecisionLink = &d, decisionLink(p.args.Host, d.ID)
 		q.facts = append(q.facts, d.VM+" to "+d.To, d.Answer)
+		body.refuseIfStale(whyUnanswerable(&d))
 	}
 
 	return q, nil
+}
+
+// refuseIfStale takes why the subject of the question has ended, or "".
+func (b *askBody) refuseIfStale(why string) {
+	if why != "" {
+		b.refuse(fmt.Errorf("this question is out of date: %s", why))
+	}
+}
+
+// whyUnanswerable returns "" while a decision can be answered.
+func whyUnanswerable(d *api.Decision) string {
+	switch {
+	case d.Answer != "":
+		return "the migration is already " + d.Answer
+	case d.ExpiresAt != nil && d.ExpiresAt.Before(time.Now()):
+		return "the request has expired"
+	}
+
+	return d.Ended
 }
 
 func (s *Server) newAskBody(p *pendingAction) *askBody {

@@ -25,7 +25,9 @@ type approval struct {
 	owner   *session
 	results []actions.StepResult
 	stop    context.CancelFunc // nil: it has ended
-	seenAt  time.Time          // when its owner first saw that it has ended
+	// isStopping is true while the last step runs, so that its result is still learned.
+	isStopping bool
+	seenAt     time.Time // when its owner first saw that it has ended
 }
 
 // progress is an approval on the page of the plan. The zero value is none.
@@ -33,7 +35,8 @@ type progress struct {
 	Summary string
 	Steps   display.Table
 	// Token is empty unless the steps are running.
-	Token string
+	Token      string
+	IsStopping bool
 }
 
 // startApproval applies steps in the background, until they are done or stopped.
@@ -49,6 +52,7 @@ func (s *Server) startApproval(r *http.Request, migrations []api.PlanMove) error
 	ctx, stop := context.WithCancel(context.Background())
 	a.token, a.owner = r.PostForm.Get(tokenField), s.findSession(r)
 	a.results, a.stop, a.seenAt = actions.ListPending(migrations), stop, time.Time{}
+	a.isStopping = false
 
 	go func() {
 		defer stop()
@@ -69,6 +73,9 @@ func (a *approval) setResult(step int, r actions.StepResult) {
 	defer a.mu.Unlock()
 
 	a.results[step] = r
+	if a.isStopping && r.State != actions.Migrating {
+		a.stop()
+	}
 }
 
 // stopSteps stops only the approval that the page has shown.
@@ -77,7 +84,11 @@ func (s *Server) stopSteps(w http.ResponseWriter, r *http.Request) {
 
 	a.mu.Lock()
 	if a.stop != nil && a.token == token {
-		a.stop()
+		a.isStopping = true
+
+		if slices.ContainsFunc(a.results, func(r actions.StepResult) bool { return r.State == actions.Waiting }) {
+			a.stop()
+		}
 	}
 
 	a.mu.Unlock()
@@ -87,13 +98,19 @@ func (s *Server) stopSteps(w http.ResponseWriter, r *http.Request) {
 
 // stoppedStates replace the temporary states once an approval has ended.
 var stoppedStates = map[actions.StepState]string{
-	actions.Pending: "not started", actions.Waiting: "not started", actions.Migrating: "started; see Migrations",
+	actions.Pending: "not started", actions.Waiting: "not started",
 }
 
 // describeProgress shows running steps to every browser, and their result to the one that has approved them.
 func (a *approval) describeProgress(browser *session) progress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
+	if a.stop != nil && a.isStopping {
+		steps := tabulateResults(a.results, stoppedStates)
+
+		return progress{Summary: "The plan stops after this step.", Steps: steps, Token: a.token, IsStopping: true}
+	}
 
 	if a.stop != nil {
 		return progress{Summary: "The plan is being applied.", Steps: tabulateResults(a.results, nil), Token: a.token}
@@ -127,7 +144,6 @@ func summariseResults(results []actions.StepResult) string {
 		}
 	}
 
-	addCount(counts[actions.Migrating], "started")
 	addCount(counts[actions.Dropped], "dropped")
 	addCount(counts[actions.Failed], "failed")
 	addCount(counts[actions.Pending]+counts[actions.Waiting], "not started")

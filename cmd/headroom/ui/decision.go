@@ -56,7 +56,7 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 	}
 	reach, target := s.newReach(frame.Cluster), actions.Arguments{Host: host, What: d.ID}
 	switch {
-	case d.Answer != "":
+	case d.Answer != "", d.Ended != "":
 	case d.ExpiresAt != nil && d.ExpiresAt.After(time.Now()):
 		body.Actions = append(offerAction(reach, "Approve…", display.ActionApprove, target), offerAction(reach, "Reject…", display.ActionReject, target)...)
 	case d.Action == "plan":

@@ -193,8 +193,13 @@ func (b *clusterBody) addFindings(c *api.Cluster, reach actions.Reach) {
 	b.MoreSlowed = len(slowed) - len(b.Slowed)
 
 	for _, h := range c.Hosts {
-		if v := h.Overview; v != nil && (len(v.Waiting) > 0 || v.FindResponse() != nil && v.FindResponse().Action == "advise") {
+		if v := h.Overview; v != nil && (len(v.Waiting) > 0 || isOpenAdvice(v.FindResponse())) {
 			b.Advising++
 		}
 	}
+}
+
+// isOpenAdvice takes nil too.
+func isOpenAdvice(d *api.Decision) bool {
+	return d != nil && d.Action == "advise" && whyUnanswerable(d) == ""
 }

@@ -101,6 +101,12 @@ func (b *clusterBody) addWeeks(ctx context.Context, c *api.Cluster, weeks *answe
 		return
 	}
 
+	for _, missing := range loads.Missing {
+		if slices.ContainsFunc(c.Hosts, func(h api.ClusterHost) bool { return h.Name == missing.Host && h.Overview != nil }) {
+			b.Gaps = append(b.Gaps, gap{Text: "The coming week of " + missing.Host + " is missing: " + missing.Problem + "."})
+		}
+	}
+
 	loads.Items = slices.Clone(loads.Items)
 	for i, item := range loads.Items {
 		loads.Items[i].Curves = nil

@@ -50,7 +50,9 @@ type historyBody struct {
 	Name   string
 	IsHost bool
 	// Present is the link to the page of the guest or host.
-	Present    string
+	Present string
+	// Host is where a guest runs now; empty: nowhere.
+	Host       string
 	Picker     periodPicker
 	Diagnosis  *diagnosisView
 	Charts     timelineCharts
@@ -58,12 +60,35 @@ type historyBody struct {
 	Missing    []string
 }
 
-func newHistoryBody(t *api.Timeline, picker periodPicker) historyBody {
-	present := "/vms?search=" + url.QueryEscape(t.Name)
+// linkToPresent leaves out the links of a guest that no longer runs.
+func (b *historyBody) linkToPresent(c *api.Cluster, t *api.Timeline) {
 	if t.IsHost {
-		present = hostLink(t.Name)
+		b.Present = hostLink(t.Name)
+		return
 	}
-	return historyBody{Name: t.Name, IsHost: t.IsHost, Present: present, Picker: picker, Charts: drawTimeline(t),
+
+	for _, vm := range display.ListVMs(c) {
+		if vm.ID == t.ID {
+			b.Present, b.Host = vmLink(vm.Host, vm.ID), vm.Host
+		}
+	}
+}
+
+// frameTimeline is frameHistory for the page of a timeline.
+func (s *Server) frameTimeline(r *http.Request, title string, body historyBody, t *api.Timeline) (page, error) {
+	p, err := s.frameHistory(r, page{name: "history", Title: title})
+	if err != nil {
+		return page{}, err
+	}
+
+	body.linkToPresent(p.Frame.Cluster, t)
+	p.Body = body
+
+	return p, nil
+}
+
+func newHistoryBody(t *api.Timeline, picker periodPicker) historyBody {
+	return historyBody{Name: t.Name, IsHost: t.IsHost, Picker: picker, Charts: drawTimeline(t),
 		Migrations: display.TabulateMigrations(t.Migrations), Missing: display.DescribeMissing(t.Missing)}
 }
 
@@ -92,7 +117,7 @@ func (s *Server) showTimeline(r *http.Request, name string, read func(context.Co
 		return page{}, err
 	}
 	body := newHistoryBody(&t, newPeriodPicker(r.URL.EscapedPath(), r.URL.Query(), period))
-	return s.frameHistory(r, page{name: "history", Title: "History of " + t.Name, Body: body})
+	return s.frameTimeline(r, "History of "+t.Name, body, &t)
 }
 
 // showDiagnosis explains a period, with the charts of the time around it.
@@ -117,7 +142,7 @@ func (s *Server) showDiagnosis(r *http.Request) (page, error) {
 	body.Diagnosis = newDiagnosisView(&d, incidents, &body.Charts)
 	body.Diagnosis.Gap = newGap("The list of incidents", err)
 	linkToPeriod(around, body.Diagnosis.Tables...)
-	return s.frameHistory(r, page{name: "history", Title: "Why was " + t.Name + " slow?", Body: body})
+	return s.frameTimeline(r, "Why was "+t.Name+" slow?", body, &t)
 }
 
 // consumersBody is the page that lists what the VMs have used.

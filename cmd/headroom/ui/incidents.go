@@ -66,6 +66,10 @@ func (s *Server) awaitIncidents(ctx context.Context, a *answer[api.IncidentList]
 		return incidentView{Gap: newGap("The list of incidents", err)}
 	}
 
+	if s.assessment != nil { // one reading does not tell when an outage began; the missing host is named instead
+		list.Failures = nil
+	}
+
 	v := incidentView{Summary: display.SummariseIncidents(&list, guest, "in the last "+period.Text), list: list,
 		Missing: display.DescribeMissing(list.Missing)}
 	if s.assessment != nil && !s.assessment.Findings.HasPressure() {

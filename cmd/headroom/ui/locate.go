@@ -55,7 +55,7 @@ func (s *Server) locateVM(ctx context.Context, likelyHost, name string) (host st
 			err = fmt.Errorf("%w: %s is on no host that answers. Data of %s is missing: %s", api.ErrNotFound, name, h.Host, h.Problem)
 		}
 	}
-	if fate := display.DescribeLostGuest(c.Failures, name); fate != "" {
+	if fate := s.describeLostGuest(c, name); fate != "" {
 		err = fmt.Errorf("%w: %s", api.ErrNotFound, fate)
 	}
 	return "", vm, err
@@ -87,4 +87,19 @@ func resolveReference(c *api.Cluster, word string) string {
 // hasReference takes a vmid with or without its kind, as in "ct:200".
 func hasReference(vm *api.OverviewVM, word string) bool {
 	return word != "" && names.MatchesReference(vm.Reference, word)
+}
+
+// describeLostGuest advises no command that needs agents where there are none.
+func (s *Server) describeLostGuest(c *api.Cluster, name string) string {
+	if s.assessment == nil {
+		return display.DescribeLostGuest(c.Failures, name)
+	}
+
+	for _, failure := range c.Failures {
+		if display.DescribeLostGuest([]api.HostFailure{failure}, name) != "" {
+			return name + " is on " + failure.Host + ", which did not answer when the cluster was read"
+		}
+	}
+
+	return ""
 }

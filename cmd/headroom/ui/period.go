@@ -20,15 +20,15 @@ const defaultLast = "24h"
 
 var periodPresets = []choice{{"1h", "hour"}, {defaultLast, "day"}, {"7d", "week"}, {"30d", "30 days"}, {"90d", "90 days"}}
 
-// readPeriod reads the parameter last, or from and to.
+// readPeriod reads the parameter to, and from or else last.
 func readPeriod(query url.Values) (p api.Period, err error) {
 	if query.Get("from") == "" {
 		last, err := units.ParseDuration(cmp.Or(query.Get("last"), defaultLast))
 		if err != nil {
 			return p, fmt.Errorf("%w: last: %w", api.ErrInvalid, err)
 		}
-		now := time.Now()
-		return api.Period{From: now.Add(-last), To: now}, nil
+		end, err := parseQueryTime(query.Get("to"))
+		return api.Period{From: end.Add(-last), To: end}, err
 	}
 	if p.From, err = parseQueryTime(query.Get("from")); err != nil {
 		return p, err
@@ -71,7 +71,8 @@ func newPeriodPicker(path string, query url.Values, p api.Period) periodPicker {
 	picker := periodPicker{Path: path, Text: display.Period(p.From, p.To), Kept: url.Values{},
 		From: p.From.Local().Format(formTime), To: p.To.Local().Format(formTime)}
 	picker.Query = encodePeriod(p.From, p.To)
-	if !query.Has("from") {
+	isRelative := query.Get("from") == "" && query.Get("to") == ""
+	if isRelative {
 		picker.Query = "?last=" + url.QueryEscape(cmp.Or(query.Get("last"), defaultLast))
 	}
 	for _, name := range []string{"sort", "host"} {
@@ -84,7 +85,7 @@ func newPeriodPicker(path string, query url.Values, p api.Period) periodPicker {
 		picker.Tabs = append(picker.Tabs, tab{link{text, address}, isCurrent})
 	}
 	for _, preset := range periodPresets {
-		addTab(preset.Text, "?last="+preset.Value, !query.Has("from") && cmp.Or(query.Get("last"), defaultLast) == preset.Value)
+		addTab(preset.Text, "?last="+preset.Value, isRelative && cmp.Or(query.Get("last"), defaultLast) == preset.Value)
 	}
 	length := p.To.Sub(p.From)
 	addTab("← earlier", encodePeriod(p.From.Add(-length), p.From), false)

@@ -45,6 +45,7 @@ func (s *Server) showPlan(r *http.Request) (page, error) {
 	body.Plan = display.DescribePlan(&plan)
 	slices.SortStableFunc(body.Hosts.Rows, func(a, b display.Row) int { return names.Compare(a.Cells[0], b.Cells[0]) })
 	body.Steps.Title, body.Steps.Note = "", display.ScoreNote+" "+body.Steps.Note
+	body.Notes = append(s.listPlanUnknowns(), body.Notes...)
 	body.Cards = listStepCards(&plan)
 	body.offerSteps(&plan, s.newReach(c))
 
@@ -52,6 +53,24 @@ func (s *Server) showPlan(r *http.Request) (page, error) {
 	defer cancel()
 	body.Load = s.askPlanCharts(c, &plan, r.URL.Query()).await(ctx, nil)
 	return out, nil
+}
+
+// listPlanUnknowns returns what an assessment could not read, and might forbid a step.
+func (s *Server) listPlanUnknowns() (notes []string) {
+	if s.assessment == nil {
+		return nil
+	}
+
+	deciding := []api.AssessSubject{
+		api.SubjectGuests, api.SubjectStorage, api.SubjectNetworks, api.SubjectCPUModels,
+	}
+	for _, unknown := range s.assessment.Findings.Unknowns {
+		if slices.Contains(deciding, unknown.Subject) {
+			notes = append(notes, unknown.Text)
+		}
+	}
+
+	return notes
 }
 
 func (b *planBody) offerSteps(plan *api.ClusterPlan, reach actions.Reach) {

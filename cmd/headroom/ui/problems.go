@@ -29,6 +29,8 @@ type problemLine struct {
 
 type silenceLine struct {
 	api.Silence
+	// Scope names a VM by its name.
+	Scope   string
 	Actions []action
 }
 
@@ -57,7 +59,10 @@ func (s *Server) showProblems(r *http.Request) (page, error) {
 	reach := s.newReach(c)
 	body := problemsBody{Health: health, Problems: listProblemLines(health.Problems, reach)}
 	for _, silence := range health.Silences {
-		body.Silences = append(body.Silences, silenceLine{silence, offerAction(reach, "Remove…", display.ActionUnsilence, actions.Arguments{Silence: silence})})
+		named := silence
+		named.Subject = actions.NameSubject(c, silence.Subject)
+		remove := offerAction(reach, "Remove…", display.ActionUnsilence, actions.Arguments{Silence: silence})
+		body.Silences = append(body.Silences, silenceLine{silence, named.Scope(), remove})
 	}
 
 	isShort := func(h api.ClusterHost) bool {

@@ -108,13 +108,19 @@ func (s *Server) addHistory(ctx context.Context, body *vmBody, c *api.Cluster, q
 	report, errRules := rules.await(ctx)
 	body.Rules = listRules(report.Rules, vm.ID, vm.Name, s.newReach(c))
 	body.Gaps = []gap{withoutSizes, newGap("The list of rules", errRules)}
+	for _, problem := range report.Silent {
+		body.Gaps = append(body.Gaps, gap{Text: "Its rules are checked without the VMs of " + problem + "."})
+	}
 }
 
-// chooseGuestFocus returns the chart of what matters most: a present loss, a risk of its size, or its latest incident.
+// chooseGuestFocus returns the chart of what matters most: a present loss, an incident of the last day,
+// a risk of its size, or an older incident.
 func (s *Server) chooseGuestFocus(c *api.Cluster, vm *api.VM, incidents []api.ClusterIncident, findings []display.SizeFinding) focus {
 	switch {
 	case display.IsSlowed(vm.Loss):
 		return focus{display.FindScarcest(vm.Loss), s.chooseSpan(c, time.Now())}
+	case len(incidents) > 0 && time.Since(incidents[0].From) < units.Day && s.assessment == nil:
+		return focus{incidents[0].Resource, s.chooseSpan(c, incidents[0].From)}
 	case len(findings) > 0 && findings[0].IsRisk:
 		return focus{findings[0].Resource, api.SpanWeek}
 	case len(incidents) > 0:
@@ -195,7 +201,8 @@ func describeQuality(f api.Forecast) string {
 	}
 	var parts []string
 	if f.Coverage != nil {
-		parts = append(parts, fmt.Sprintf("The CPU demand stayed below the forecast's 95th percentile in %s of the cases.", units.FormatPercent(*f.Coverage)))
+		parts = append(parts, fmt.Sprintf("The CPU demand stayed below the forecast's 95th percentile, a little above the chart's band, in %s of the cases.",
+			units.FormatPercent(*f.Coverage)))
 	}
 	if f.Skill != nil {
 		switch {

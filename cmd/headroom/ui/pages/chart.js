@@ -45,4 +45,20 @@ addEventListener("keydown", (e) => {
   e.preventDefault();
   chooseStep(e.target, (count) => (reading?.step ?? count / 2) + distance);
 });
+// Enter follows the link of the time that is read, so that the links need no tab stops.
+addEventListener("keydown", (e) => {
+  if (e.key !== "Enter" || !e.target.matches("figure.history") || !reading) return;
+
+  const links = e.target.querySelectorAll(".timeline > a");
+  const share = (reading.step + 0.5) / e.target.dataset.values.split("\n").length;
+  location.assign(links[Math.floor(share * links.length)].getAttribute("href"));
+});
+
+// A finger cannot hover. Its first tap on a time reads the values, and the second one follows the link.
+let tappedLink = null;
+addEventListener("click", (e) => {
+  const link = e.target.closest("figure.history .timeline > a");
+  if (link && e.pointerType === "touch" && link !== tappedLink) e.preventDefault();
+  tappedLink = link;
+});
 addEventListener("pageupdate", showReading);
