@@ -71,6 +71,29 @@ func playPages(t *testing.T, seed uint64, sum *tally) {
 	sum.expect("remedies", r.Remedies)
 }
 
+// playChanges reads the web UI after each action, at each second of a migration, and while a host drops requests.
+func playChanges(t *testing.T, seed uint64, sum *tally) {
+	r := verdicts.PlayChanges(t, seed)
+	t.Logf("%d pages: %q", r.Pages, r.Story)
+
+	for figure, faults := range map[string][]string{
+		"stale_claims":        r.StaleClaims,
+		"hidden_gaps":         r.HiddenGaps,
+		"page_contradictions": r.Contradictions,
+		"wrong_page_figures":  r.WrongFigures,
+	} {
+		sum.count(rate{"sites with " + figure, 0}, len(faults) > 0)
+
+		for _, fault := range faults {
+			t.Errorf("%s: %s", figure, fault)
+		}
+	}
+
+	sum.expect("pages", r.Pages)
+	sum.expect("pages during a copy", r.PagesInCopies)
+	sum.expect("pages that lacked an answer", r.PartialPages)
+}
+
 // playCapacityPages reads Capacity and Report, and carries out the remedy that they advise.
 func playCapacityPages(t *testing.T, seed uint64, _ *tally) {
 	r := capacitypages.Play(t, seed)

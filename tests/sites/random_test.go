@@ -48,6 +48,7 @@ var kinds = []kind{
 	{name: "verdicts", play: playVerdicts, seeds: 1, require: require.Time},
 	// On site 91086, a loss hovers at its threshold, on a disk whose limit is not known.
 	{name: "pages", play: playPages, seeds: 3, regressions: []uint64{91086}, require: require.Time},
+	{name: "changes", play: playChanges, seeds: 2, require: require.Time},
 	// On site 91098, with Proxmox VE 8, a VM takes a part of its host's own use along.
 	{name: "capacity", play: playCapacityPages, seeds: 9, regressions: []uint64{91098}, require: require.Time},
 

@@ -45,3 +45,35 @@ func TestNewDrainClearsTheLastReturn(t *testing.T) {
 		}
 	})
 }
+
+// hv1 is the reporter, so that the end must travel from a host that is not.
+func TestAllHostsMarkTheEndOfARuleAndItsRequest(t *testing.T) {
+	hosts := []HostSpec{
+		newHost("hv1"),
+		newHost("hv2", newVM("a", 4, 0.5).apart("b"), newVM("b", 4, 0.5)),
+		newHost("hv3"),
+	}
+
+	runHosts(t, "approve", hosts, func(s *Site, hv []*Host) {
+		countOpen := func() (open int) {
+			for _, p := range Ask[api.Health](hv[2], "GET /health", nil).Problems {
+				if p.ClearSince.IsZero() && (p.Code == "rule_broken" || p.Code == "approval_waiting") {
+					open++
+				}
+			}
+
+			return open
+		}
+		if !s.Await(10*time.Minute, func() bool { return countOpen() == 2 }) {
+			t.Fatal("the problems are not listed")
+		}
+
+		Ask[api.VMRules](hv[1], "POST /vms/a/rules", api.RuleChange{Clear: true})
+
+		for time.Sleep(5 * time.Second); time.Now().Minute() < 20; time.Sleep(5 * time.Second) {
+			if open := countOpen(); open > 0 {
+				t.Fatalf("%d problems are open at %s", open, time.Now())
+			}
+		}
+	})
+}

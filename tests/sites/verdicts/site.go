@@ -1,6 +1,7 @@
 package verdicts
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -66,6 +67,8 @@ type player struct {
 	random *rand.Rand
 	guests map[string]*guest
 	checks int
+	// strategy is that of the planners; empty: the default.
+	strategy string
 }
 
 // PlaySite plays two hours of a random site with the default settings, and returns the judged statements.
@@ -101,6 +104,7 @@ func PlaySite(t *testing.T, seed uint64) (statements []*Statement) {
 
 func (p *player) addHosts(site *sites.Site, overcommits bool) {
 	site.UseDefaults()
+	site.Config.Planner.Strategy = cmp.Or(p.strategy, site.Config.Planner.Strategy)
 	if overcommits {
 		site.Config.Planner.MemoryOvercommit = 1.5
 	}
