@@ -9,10 +9,11 @@ import (
 )
 
 // keptSums has what rounds and offers have worked out from the VMs of a host alone. Each part is nil until it is
-// first needed. It remembers the VMs and limits that it was made for, and counts only for these.
+// first needed. It remembers the VMs and the limited resources that it was made for, and counts only for these.
+// How high a limit is changes no sum, so a round and an offer share them although they count the cores differently.
 type keptSums struct {
 	vms      []VM
-	limits   risk.Limits
+	limited  [units.Resources]bool
 	channels Channels
 
 	assumesNothing bool
@@ -28,14 +29,23 @@ type keptSums struct {
 
 // KeepSums saves time where many rounds and offers see the same VMs, and changes no result. Call it again when
 // a VM has been overwritten. The host and its copies must then not be used by two goroutines at a time.
-func (h *Host) KeepSums() { h.sums = &keptSums{vms: h.VMs, limits: h.limits(), channels: h.Channels} }
+func (h *Host) KeepSums() {
+	h.sums = &keptSums{vms: h.VMs, limited: h.markLimited(), channels: h.Channels}
+}
+
+func (h *Host) markLimited() (limited [units.Resources]bool) {
+	for r, limit := range h.limits() {
+		limited[r] = limit > 0
+	}
+	return limited
+}
 
 // RenewSums is KeepSums for a copy of a host at which VMs have come or gone. All others must be as they were.
 func (h *Host) RenewSums() {
 	earlier := h.sums
 	h.KeepSums()
 
-	if earlier == nil || earlier.limits != h.sums.limits { // a new limit needs further assumptions
+	if earlier == nil || earlier.limited != h.sums.limited { // a new limit needs further assumptions
 		return
 	}
 
@@ -52,7 +62,7 @@ func (h *Host) RenewSums() {
 
 // findSums returns nil unless sums are kept and hold for the host as it is.
 func (h *Host) findSums() *keptSums {
-	if h.sums == nil || !isSameSlice(h.sums.vms, h.VMs) || h.sums.limits != h.limits() || !h.sums.channels.isSameAs(h.Channels) {
+	if h.sums == nil || !isSameSlice(h.sums.vms, h.VMs) || h.sums.limited != h.markLimited() || !h.sums.channels.isSameAs(h.Channels) {
 		return nil
 	}
 	for i := range h.Incoming {
@@ -128,6 +138,7 @@ func (h *Host) loadsOfVMs(g timeGrid) resourceLoads {
 		k.loads = new(h.sumLoads(g))
 	}
 	out := *k.loads
+	out.limit = h.limits()
 	for r, l := range out.loads {
 		if l != nil {
 			out.loads[r] = &load{l.grid, l.Clone()}

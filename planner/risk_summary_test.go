@@ -89,6 +89,8 @@ func TestKeptSumsChangeNoFigure(t *testing.T) {
 			"a VM arrives": func(h *Host) { h.Incoming = []Incoming{{Need: NeedOf(h.VMs[0], Host{})}} },
 			"a VM leaves":  func(h *Host) { h.Outgoing = []VMID{h.VMs[1].ID} },
 			"fewer VMs":    func(h *Host) { h.VMs = h.VMs[:2] },
+			"more cores":   func(h *Host) { h.Capacity.CPU += 2 },
+			"cores yield":  func(h *Host) { h.YieldingCores = 1.5 },
 			"a new limit":  func(h *Host) { h.MemoryOvercommit = 2 },
 		} {
 			describe := func(h Host) []any {
