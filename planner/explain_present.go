@@ -12,7 +12,7 @@ import (
 // Amounts has a value for each resource, in cores, MiB and bytes per second. An unknown one is NaN.
 type Amounts [units.Resources]float64
 
-// PresentLoad is the demand on one of the limits that ProjectLoad draws.
+// PresentLoad is the demand on one of the limits that ProjectUsualLoad draws.
 type PresentLoad struct {
 	Resource units.Resource
 	// Pool names the disk or uplink; empty: it is the whole resource.

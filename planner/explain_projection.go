@@ -10,14 +10,10 @@ import (
 	"headroom/predict/longterm"
 )
 
-// ProjectLoad returns the scenarios by which the host decides, as curves over time. Of several disks or uplinks, it returns
-// the one with the highest peak. parts has the share of each group of VMs in those curves.
+// ProjectUsualLoad returns the scenarios by which the host decides, as curves over time. Of several disks or uplinks,
+// it returns the one with the highest peak. parts has the share of each group of VMs in those curves.
+// Charts reach beyond the forecasts, so the CPU curves have their usual weeks.
 // Its types are internal: other programs use GET /history/load.
-func (h Host) ProjectLoad(now time.Time, groups ...[]VMID) (whole projection.Load, parts []projection.Load) {
-	return h.newProjector(now).projectLoad(groups)
-}
-
-// ProjectUsualLoad is ProjectLoad for charts, which reach beyond the forecasts. Its CPU curves have their usual weeks.
 func (h Host) ProjectUsualLoad(now time.Time, groups ...[]VMID) (whole projection.Load, parts []projection.Load) {
 	p := h.newProjector(now)
 	whole, parts = p.projectLoad(groups)
@@ -49,7 +45,7 @@ func (p *projector) addUsualWeek(cpu *projection.Curve, isPart func(VMID) bool) 
 	}
 }
 
-// ProjectSettledLoad is ProjectLoad as it will be once the incoming VMs have arrived.
+// ProjectSettledLoad is ProjectUsualLoad without the usual weeks, and after the incoming VMs have arrived.
 func (h Host) ProjectSettledLoad(now time.Time, groups ...[]VMID) (whole projection.Load, parts []projection.Load) {
 	p := h.newProjector(now)
 	for i := range h.Incoming {
@@ -58,16 +54,37 @@ func (h Host) ProjectSettledLoad(now time.Time, groups ...[]VMID) (whole project
 	return p.projectLoad(groups)
 }
 
+// ProjectForecasts is ProjectUsualLoad up to the end of the forecasts. Only traffic that has a limit keeps its week,
+// from which its next day follows.
+func (h Host) ProjectForecasts(now time.Time) projection.Load {
+	p := h.newEmptyProjector(now)
+	p.addAllVMs(weekSet{units.Disk: !p.isUnlimited[units.Disk], units.Network: !p.isUnlimited[units.Network]})
+
+	curves, _ := p.projectLoad(nil)
+	return curves
+}
+
 func (h Host) newProjector(now time.Time) *projector {
+	p := h.newEmptyProjector(now)
+	p.addAllVMs(allWeeks)
+	return p
+}
+
+func (h Host) newEmptyProjector(now time.Time) *projector {
 	h = h.withYieldingCores().WithAssumedDemand()
 	h.sums = nil // they lack the resources without a limit
 
 	p := &projector{host: &h, now: now, sum: h.emptyRiskHost()}
-	p.addAllVMs()
 	p.horizon = max(h.forecastHorizon(h.forecastGrid()), h.Lookahead)
 	p.near = sumResources(&h, risk.Limits{1, 1, 1, 1})
 	if far, hasDay := h.withFarForecasts(); hasDay {
 		p.far = new(sumResources(&far, risk.Limits{units.CPU: 1, units.Memory: 1}))
+	}
+
+	for r := range units.Resources {
+		if !p.sum.IsLimited(r) || !hasBound(&p.sum, r) {
+			p.isUnlimited[r], p.sum.Limits[r], p.sum.Channels[r] = true, maxScenario, nil
+		}
 	}
 	return p
 }
@@ -90,7 +107,7 @@ func (p *projector) projectLoad(groups [][]VMID) (whole projection.Load, parts [
 	return whole, parts
 }
 
-// projector has the sums of one call of ProjectLoad.
+// projector has the sums of one projection.
 type projector struct {
 	host    *Host
 	now     time.Time
@@ -104,17 +121,11 @@ type projector struct {
 	far  *resourceLoads
 }
 
-func (p *projector) addAllVMs() {
-	for r := range units.Resources {
-		if p.sum.IsLimited(r) && hasBound(&p.sum, r) {
-			continue
-		}
-		p.isUnlimited[r], p.sum.Limits[r], p.sum.Channels[r] = true, maxScenario, nil
-	}
-
+func (p *projector) addAllVMs(weeks weekSet) {
+	p.demands = make([]risk.Demand, 0, len(p.host.VMs))
 	for i := range p.host.VMs {
 		vm := &p.host.VMs[i]
-		whole := vm.completeScenarios(p.now, p.host.Lookahead)
+		whole := vm.completeScenarios(p.now, p.host.Lookahead, weeks)
 		counted := vm.localScenarios(whole)
 		for r, isUnlimited := range p.isUnlimited {
 			if isUnlimited {
@@ -139,8 +150,8 @@ func hasBound(h *risk.Host, r units.Resource) bool {
 }
 
 // completeScenarios is scenarios with the history of the resources that are not forecast. Their latest demand goes on.
-func (vm *VM) completeScenarios(now time.Time, lookahead time.Duration) risk.Demand {
-	d := vm.scenarios(now, lookahead)
+func (vm *VM) completeScenarios(now time.Time, lookahead time.Duration, weeks weekSet) risk.Demand {
+	d := vm.selectScenarios(now, lookahead, weeks)
 	for r := range units.Resources {
 		seen := vm.Observed.ofResource(r)
 		var present float32
@@ -158,7 +169,9 @@ func (vm *VM) completeScenarios(now time.Time, lookahead time.Duration) risk.Dem
 		}
 
 		d[r].Ahead = slices.Repeat([]float32{present}, risk.AheadSteps)
-		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, present)
+		if weeks[r] {
+			d[r].History = historyUntil(now, seen.Past, seen.PastUntil, present)
+		}
 	}
 	return vm.Routes.withFlows(d)
 }

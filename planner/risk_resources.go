@@ -276,7 +276,8 @@ func HostPressure(h Host) float64 {
 // TrafficShares returns the present demand on the host's fullest disk and uplink, as shares of their limits.
 // A share is NaN if no limit is known.
 func (h *Host) TrafficShares(now time.Time) (disk, network float64) {
-	host := h.riskHost(now, func(i int) *risk.Demand { return new(h.VMs[i].scenarios(now, 0)) })
+	weeks := weekSet{units.Network: true} // its peaks decide whether the directions count apart
+	host := h.riskHost(now, func(i int) *risk.Demand { return new(h.VMs[i].selectScenarios(now, 0, weeks)) })
 	shares := [units.Resources]float64{units.Disk: math.NaN(), units.Network: math.NaN()}
 	for b := range host.Bounds() {
 		shares[b.Resource] = max(finiteOrZero(shares[b.Resource]), b.LoadAt(&host.Demand, risk.Present)/b.Limit)

@@ -40,7 +40,16 @@ func (o *Observations) ofResource(r units.Resource) *Observed {
 const networkBurstShare = 0.25
 
 // scenarios returns the VM's demand in the scenarios that hold now.
-func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) {
+func (vm *VM) scenarios(now time.Time, lookahead time.Duration) risk.Demand {
+	return vm.selectScenarios(now, lookahead, allWeeks)
+}
+
+// weekSet marks the resources whose history is wanted. That has twenty times as many scenarios as the forecasts.
+type weekSet [units.Resources]bool
+
+var allWeeks = weekSet{true, true, true, true}
+
+func (vm *VM) selectScenarios(now time.Time, lookahead time.Duration, weeks weekSet) (d risk.Demand) {
 	var space [units.Resources]Demand
 	for r, near := range vm.wholeDemandsIn(&space) {
 		if near == nil {
@@ -64,7 +73,9 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 		if units.Resource(r) == units.Network && seen.Now.Burst {
 			d[r].Ahead[risk.Present] += toScenario(networkBurstShare * seen.Now.BurstSize)
 		}
-		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
+		if weeks[r] {
+			d[r].History = historyUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
+		}
 		d[r].BurstVariance = toVariance(seen.BurstVariance)
 	}
 	if vm.counted != nil {

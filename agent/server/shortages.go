@@ -58,7 +58,7 @@ type shortageJudge struct {
 func (s *Source) newShortageJudge(now time.Time, v *state.Snapshot, shown *api.Overview) *shortageJudge {
 	foreseen := shown.Contention
 	if foreseen == nil && v.Host.Complete {
-		curves, _ := v.Host.ProjectLoad(now)
+		curves := v.Host.ProjectForecasts(now)
 		foreseen = findChartedOverload(&curves)
 		markHighBand(shown.Loads, &curves[units.CPU])
 	}

@@ -1,5 +1,6 @@
-// Package projection has the load that the planner expects of a host or a VM, and its peak. planner.Host.ProjectLoad
-// makes it, and the charts and the plan both read it. It must do no I/O and read no clock.
+// Package projection has the load that the planner expects of a host or a VM, and its peak.
+// planner.Host.ProjectUsualLoad makes it, and the charts and the plan both read it.
+// It must do no I/O and read no clock.
 package projection
 
 import (
