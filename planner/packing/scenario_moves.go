@@ -24,11 +24,12 @@ func (c *Cluster) indexHomes() map[planner.VMID]*HostReport {
 // Settle returns the result of a scenario with N+1, if that only takes other places for the VMs which it has added,
 // or whose hosts it has removed. before is the cluster without the scenario.
 func (c Changed) Settle(before *Cluster, isLate func() bool) Changed {
-	if !c.hasNewcomers(before) || c.ToleratesEachFailure() {
+	isNewcomer := c.findNewcomers(before)
+	if !c.hasVM(isNewcomer) || c.ToleratesEachFailure() {
 		return c
 	}
 
-	settled, _ := c.moveNewcomers(before, isLate)
+	settled, _ := c.moveNewcomers(isNewcomer, isLate)
 
 	return settled
 }
@@ -39,7 +40,12 @@ func (c Changed) ToleratesOnceSettled(before *Cluster, isLate func() bool) bool 
 		return true
 	}
 
-	_, hasFailover := c.moveNewcomers(before, isLate)
+	isNewcomer := c.findNewcomers(before)
+	if !c.hasVM(isNewcomer) {
+		return false
+	}
+
+	_, hasFailover := c.moveNewcomers(isNewcomer, isLate)
 
 	return hasFailover
 }
@@ -51,19 +57,12 @@ func (c Changed) findNewcomers(before *Cluster) func(planner.VMID) bool {
 	return func(vm planner.VMID) bool { return homes[vm] == nil || c.findHost(homes[vm].ID) == nil }
 }
 
-func (c Changed) hasNewcomers(before *Cluster) bool {
-	isNewcomer := c.findNewcomers(before)
-
-	return slices.ContainsFunc(c.hosts, func(h *host) bool { return h.hasVM(isNewcomer) })
+func (c Changed) hasVM(isChosen func(planner.VMID) bool) bool {
+	return slices.ContainsFunc(c.hosts, func(h *host) bool { return h.hasVM(isChosen) })
 }
 
 // moveNewcomers returns the cluster unchanged if it finds no places that give it N+1.
-func (c Changed) moveNewcomers(before *Cluster, isLate func() bool) (_ Changed, hasFailover bool) {
-	if !c.hasNewcomers(before) {
-		return c, false
-	}
-
-	isNewcomer := c.findNewcomers(before)
+func (c Changed) moveNewcomers(isNewcomer func(planner.VMID) bool, isLate func() bool) (_ Changed, hasFailover bool) {
 	_, relocations := c.RepairFailover(RepairLimits{
 		MayMove:  func(vm planner.VMID, _, _ planner.HostID) bool { return isNewcomer(vm) },
 		Attempts: QuickRepairAttempts,
