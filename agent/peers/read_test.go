@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/mesh"
 	"headroom/mesh/meshtest"
 )
 
@@ -48,7 +49,7 @@ func TestReadAllIsInTime(t *testing.T) {
 		var network meshtest.Network
 		c := newReader(network.Add("self"))
 		for i := range 500 {
-			network.Add(fmt.Sprint("hv", i)).Handle(methodRead, c.answerRead)
+			compressReads(network.Add(fmt.Sprint("hv", i))).Handle(methodRead, c.answerRead)
 		}
 		network.Intercept(func(ctx context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
 			if strings.HasSuffix(string(call.To), "7") { // one in ten
@@ -70,18 +71,24 @@ func TestReadAllIsInTime(t *testing.T) {
 	})
 }
 
-// FuzzUnpackReply: whatever another host answers, it is an error or a reply.
-func FuzzUnpackReply(f *testing.F) {
+// FuzzReadHost: whatever another host answers, it is an error or a reply that can be passed on.
+func FuzzReadHost(f *testing.F) {
 	good, err := newReader(nil).answerRead(f.Context(), "self", nil)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(good)
-	f.Add([]byte{0x1f, 0x8b})
-	f.Fuzz(func(t *testing.T, packed []byte) {
-		var reply api.Reply
-		if unpackReply(packed, &reply) == nil && len(reply.Body) > maxReplyBytes {
-			t.Errorf("a reply of %d bytes", len(reply.Body))
+	f.Add([]byte(`{"body":`))
+	f.Fuzz(func(t *testing.T, answer []byte) {
+		var network meshtest.Network
+		c := newReader(network.Add("self"))
+		compressReads(network.Add("hv1")).Handle(methodRead, func(context.Context, mesh.HostID, []byte) ([]byte, error) {
+			return answer, nil
+		})
+
+		reply, err := c.readHost(t.Context(), "hv1", "/overview")
+		if err == nil && len(reply.Body) > 0 && !json.Valid(reply.Body) {
+			t.Errorf("the reply is %q", reply.Body)
 		}
 	})
 }
