@@ -105,7 +105,7 @@ func (s *Reservations) findHolder(ctx context.Context, name string) (*packing.Ho
 
 // ListReservations lists the reservations of all hosts.
 func (s *Reservations) ListReservations(ctx context.Context) (api.Reservations, error) {
-	g, err := s.surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), packing.Query{})
+	g, err := s.surveyor.gatherReports(ctx, s.opts.Hosts.ListPeers(), reportRequest{OnlyHolds: true})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.Unreachable}
 	for _, report := range g.Received {
 		for i := range report.OffGuests {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -24,6 +25,8 @@ type reportRequest struct {
 	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
 	// ForSurvey asks for the host's revision, and accepts a degraded report that says so.
 	ForSurvey bool `json:"for_survey,omitempty"`
+	// OnlyHolds lets the host leave out the VMs for which nothing is reserved, and their demand.
+	OnlyHolds bool `json:"only_holds,omitempty"`
 	// Known is the revision of the report that the sender has.
 	Known packing.Revision `json:"known,omitempty"`
 
@@ -38,8 +41,8 @@ type pagedReport struct {
 
 // reportReader tells the reports apart that are read at the same time.
 type reportReader struct {
-	host                                      planner.HostID
-	acceptsDegraded, forSurvey, wantsPlanning bool
+	host                                                 planner.HostID
+	acceptsDegraded, forSurvey, wantsPlanning, onlyHolds bool
 }
 
 func (s *Surveyor) answerReport(_ context.Context, from mesh.HostID, body []byte) ([]byte, error) {
@@ -52,7 +55,7 @@ func (s *Surveyor) answerReport(_ context.Context, from mesh.HostID, body []byte
 }
 
 func (s *Surveyor) encodePage(from planner.HostID, request reportRequest) ([]byte, error) {
-	reader := reportReader{from, request.AcceptsDegraded, request.ForSurvey, request.Planning}
+	reader := reportReader{from, request.AcceptsDegraded, request.ForSurvey, request.Planning, request.OnlyHolds}
 	isFirstPage := request.After == "" && !request.PlanningHost
 
 	if paged := s.paged.Load(); !isFirstPage && paged != nil && paged.reader == reader {
@@ -83,6 +86,10 @@ func (s *Surveyor) encodePage(from planner.HostID, request reportRequest) ([]byt
 }
 
 func (s *Surveyor) buildOwnReport(request reportRequest) (*packing.HostReport, error) {
+	if request.OnlyHolds && len(s.opts.View.Host().Missing) == 0 {
+		return s.buildHoldsReport(), nil
+	}
+
 	if !request.AcceptsDegraded && !request.ForSurvey && !request.acceptsOwnDegraded {
 		return s.opts.Own.BuildReport()
 	}
@@ -95,6 +102,19 @@ func (s *Surveyor) buildOwnReport(request reportRequest) (*packing.HostReport, e
 	}
 
 	return report, err
+}
+
+func (s *Surveyor) buildHoldsReport() *packing.HostReport {
+	host, now := s.opts.View.Host(), time.Now()
+
+	holds := slices.DeleteFunc(slices.Clone(s.listHolds()), func(r packing.Reservation) bool {
+		return r.IsOver(&host, now)
+	})
+	host.VMs = slices.DeleteFunc(slices.Clone(host.VMs), func(vm planner.VM) bool {
+		return !slices.ContainsFunc(holds, func(r packing.Reservation) bool { return r.Need.VM == vm.ID })
+	})
+
+	return packing.NewHostReport(host, holds, s.opts.View.Policy(), now)
 }
 
 // readReport asks a host for all pages of its report.
