@@ -93,6 +93,7 @@ func appendPlainRows(rows []row, body []byte) (_ []row, isPlain bool) {
 	if !hasStart || !hasEnd {
 		return nil, false
 	}
+	figures := make([]number, bytes.Count(body, []byte(":"))) // one allocation for all rows
 	for object := range bytes.SplitSeq(body, []byte("},{")) {
 		var r row
 		for len(object) > 0 {
@@ -100,7 +101,8 @@ func appendPlainRows(rows []row, body []byte) (_ []row, isPlain bool) {
 			if key, value, object = cutPlainField(object); len(value) == 0 {
 				return nil, false
 			}
-			r.setField(key, value)
+			r.setField(key, value, &figures[0])
+			figures = figures[1:]
 		}
 		rows = append(rows, r)
 	}
@@ -130,43 +132,43 @@ func cutPlainField(text []byte) (key, value, remainder []byte) {
 }
 
 // setField repeats the JSON tags of row for speed. The first seed of FuzzPlainRows fails if they differ.
-func (r *row) setField(key, value []byte) {
-	parse := func() (n number) {
-		_ = n.UnmarshalJSON(value) // it never fails
-		return n
+func (r *row) setField(key, value []byte, space *number) {
+	parse := func() *number {
+		_ = space.UnmarshalJSON(value) // it never fails
+		return space
 	}
 	switch string(key) {
 	case "time":
-		r.Time = parse()
+		r.Time = *parse()
 	case "cpu":
-		r.CPU = new(parse())
+		r.CPU = parse()
 	case "maxcpu":
-		r.CPUs = new(parse())
+		r.CPUs = parse()
 	case "memhost":
-		r.Memory = new(parse())
+		r.Memory = parse()
 	case "mem":
-		r.Used = new(parse())
+		r.Used = parse()
 	case "maxmem":
-		r.MaxMemory = new(parse())
+		r.MaxMemory = parse()
 	case "diskread":
-		r.DiskRead = new(parse())
+		r.DiskRead = parse()
 	case "diskwrite":
-		r.DiskWrite = new(parse())
+		r.DiskWrite = parse()
 	case "netin":
-		r.NetIn = new(parse())
+		r.NetIn = parse()
 	case "netout":
-		r.NetOut = new(parse())
+		r.NetOut = parse()
 	case "pressurecpusome":
-		r.CPUPressure = new(parse())
+		r.CPUPressure = parse()
 	case "pressurememorysome":
-		r.MemoryPressure = new(parse())
+		r.MemoryPressure = parse()
 	case "memused":
-		r.NodeMemory = new(parse())
+		r.NodeMemory = parse()
 	case "arcsize":
-		r.ZFSCache = new(parse())
+		r.ZFSCache = parse()
 	case "used":
-		r.UsedSpace = new(parse())
+		r.UsedSpace = parse()
 	case "total":
-		r.TotalSpace = new(parse())
+		r.TotalSpace = parse()
 	}
 }

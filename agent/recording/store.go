@@ -3,9 +3,11 @@ package recording
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"headroom/agent/history"
+	"headroom/internal/units"
 )
 
 // Range returns the points of a signal, as history.Store does.
@@ -32,8 +34,11 @@ func (*Host) RangeStep(_ time.Time, step time.Duration) time.Duration {
 // RecordedStep returns the length of the recorded means. Range repeats them at a finer step.
 func (*Host) RecordedStep() time.Duration { return step }
 
-// FindSettled returns no revision, since an assessment stores nothing.
-func (*Host) FindSettled(string) history.Settled { return history.Settled{From: time.Unix(0, 0)} }
+// FindSettled returns no revision, since an assessment stores nothing. From is before the start of each series.
+func (h *Host) FindSettled(string) history.Settled {
+	start := time.Unix(h.allocated.first*int64(step/time.Second), 0)
+	return history.Settled{From: start.Add(-units.Day)} // the guests were read before their sum was made
+}
 
 func (h *Host) appendPoints(points []history.Point, k history.Key, from, to time.Time, step time.Duration) []history.Point {
 	means, peaks := h.findSeries(k, from)
@@ -42,7 +47,9 @@ func (h *Host) appendPoints(points []history.Point, k history.Key, from, to time
 	}
 	step = h.RangeStep(from, step)
 	end, seconds := min(to.Unix(), time.Now().Unix()), int64(step/time.Second)
-	for second := from.Truncate(step).Unix(); second < end; second += seconds {
+	start := from.Truncate(step).Unix()
+	points = slices.Grow(points, int(min(max(0, end-start), int64(Length/time.Second))/seconds)+1)
+	for second := start; second < end; second += seconds {
 		at := time.Unix(second, 0)
 		mean, peak := means.At(at), peaks.At(at)
 		if math.IsNaN(mean) {
