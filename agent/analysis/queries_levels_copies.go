@@ -79,12 +79,20 @@ func (s *Service) answerCopy(_ context.Context, r request) (trend.Host, error) {
 }
 
 // askForOwnCopies returns what the live peers have of this host's levels. Unless there is only one peer, two must
-// know an hour, so that none can invent one.
+// know an hour, so that none can invent one. Once all hosts have answered, they have nothing new for a copyInterval.
 func (s *Service) askForOwnCopies(ctx context.Context) []trend.Host {
+	if time.Since(s.gotOwnCopiesAt) < copyInterval {
+		return nil
+	}
+
 	peers := cluster.Filter(s.listHosts(), func(h cluster.Host) bool { return h.CanAnswer() && !h.IsSelf })
 	r := request{Grid: newYearGrid(), VM: string(s.opts.ID)}
 
 	copies := copyMethod.askHosts(ctx, s, r, peers...).ListAnswers()
+	if len(copies) > 0 && len(copies) == len(s.listHosts())-1 {
+		s.gotOwnCopiesAt = time.Now()
+	}
+
 	if len(s.listHosts()) <= 2 {
 		return copies
 	}

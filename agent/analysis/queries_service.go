@@ -89,6 +89,8 @@ type Service struct {
 	started   time.Time
 	slowdowns slowdownCache
 	diagnoses diagnosisCache
+	// gotOwnCopiesAt belongs to the goroutine that calls archiveLevels.
+	gotOwnCopiesAt time.Time
 }
 
 // newQueryService returns a Service. Other hosts get no answer before Serve or Run.
