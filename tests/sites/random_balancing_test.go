@@ -89,6 +89,14 @@ func playConsiderate(t *testing.T, seed uint64, sum *tally) {
 	sum.expect("migrations for load balancing", r.BalanceMigrations)
 }
 
+// playPlan applies a whole plan on a site with zones and rules.
+func playPlan(t *testing.T, seed uint64, sum *tally) {
+	steps, r := sites.ApplyRandomPlan(t, seed)
+	reportFindings(t, &r)
+
+	sum.expect("steps", steps)
+}
+
 var (
 	wrongPlanSizes = rate{"plans with over twice or under half the migrations of mode auto", 0.25}
 	wrongBenefits  = rate{"reported benefits of over twice or under half what mode auto saves", 0.25}

@@ -39,6 +39,7 @@ var kinds = []kind{
 	{name: "situations", play: playSituation, seeds: uint64(len(sites.Situations)), require: require.Time},
 	{name: "spread", play: playSpread, seeds: 1, require: require.Release},
 	{name: "considerate", play: playConsiderate, seeds: 2, require: require.Release},
+	{name: "plans", play: playPlan, seeds: 3},
 	{name: "advice", play: playAdvice, seeds: 1, require: require.Release},
 
 	{name: "memory", play: playMemory, seeds: 2},
