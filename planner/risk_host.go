@@ -62,7 +62,10 @@ func (h *Host) RenewSums() {
 
 // findSums returns nil unless sums are kept and hold for the host as it is.
 func (h *Host) findSums() *keptSums {
-	if h.sums == nil || !isSameSlice(h.sums.vms, h.VMs) || h.sums.limited != h.markLimited() || !h.sums.channels.isSameAs(h.Channels) {
+	if h.sums == nil || !isSameSlice(h.sums.vms, h.VMs) {
+		return nil
+	}
+	if h.sums.limited != h.markLimited() || !h.sums.channels.isSameAs(h.Channels) {
 		return nil
 	}
 	for i := range h.Incoming {
