@@ -32,18 +32,39 @@ func (c Cluster) ListCommands(found Recovery) []string {
 
 	restrictions := c.listRestrictions(found)
 
-	members, isTaken := map[string][]ID{}, map[string]bool{}
+	isTaken := findTakenNames(found)
+
+	members := map[string][]ID{}
 	for _, n := range c {
 		maps.Copy(members, n.Members)
-		for _, name := range n.TakenNames {
-			isTaken[name] = true
-		}
 	}
 
 	if c.hasGroups() {
 		return formatGroups(restrictions, isTaken)
 	}
 	return append(formatRules(restrictions, members, isTaken), c.withRestrictions(restrictions).formatSeparations(isTaken)...)
+}
+
+// findTakenNames returns those that all nodes with a finding know. An agent reads HA's rules only twice a minute, and
+// until then reports what a new rule has ended. That rule's command then keeps its name, and so cannot add it twice.
+func findTakenNames(found Recovery) map[string]bool {
+	var nodes []*Node
+
+	for _, hazard := range found.Hazards {
+		nodes = append(nodes, hazard.From)
+	}
+
+	for _, breach := range found.Breaches {
+		nodes = append(nodes, breach.From)
+	}
+
+	isTaken := map[string]bool{}
+
+	for _, name := range nodes[0].TakenNames {
+		isTaken[name] = !slices.ContainsFunc(nodes, func(n *Node) bool { return !slices.Contains(n.TakenNames, name) })
+	}
+
+	return isTaken
 }
 
 // hasGroups is true throughout an upgrade to version 9. HA refuses to change rules while it has groups, and version 8 ignores rules.

@@ -82,6 +82,18 @@ func TestCommands(t *testing.T) {
 	}
 }
 
+func TestRuleThatWasJustAddedGetsNoSecondName(t *testing.T) {
+	for knowingNode, want := range []string{" recover-vm-1-2 ", " recover-vm-1 "} {
+		c := newCluster(nil, Resource{ID: "vm:1"})
+		c[knowingNode].TakenNames = []string{"recover-vm-1"}
+
+		commands := c.ListCommands(c.CheckRecovery())
+		if len(commands) != 1 || !strings.Contains(commands[0], want) {
+			t.Errorf("if only %s knows the name, the commands are %q", c[knowingNode].Node, commands)
+		}
+	}
+}
+
 func TestNamesOfAPeerCannotBecomeFlags(t *testing.T) {
 	for _, r := range []Resource{{ID: "--force"}, {ID: "vm:1", Rule: Rule{Name: "-x"}}, {ID: "vm:1", Rule: Rule{Priorities: map[string]int{"a,b": 1}}}} {
 		if r.IsValid() {
