@@ -30,8 +30,7 @@ func findCommonCPUType(reports []*packing.HostReport) *api.CommonCPUType {
 		}
 
 		for _, vm := range bound {
-			node, _, _ := strings.Cut(r.Name, ".")
-			path := "/nodes/" + node + "/qemu/" + names.FindVMID(vm.Reference) + "/config"
+			path := "/nodes/" + r.FindNode() + "/qemu/" + names.FindVMID(vm.Reference) + "/config"
 
 			common.Guests = append(common.Guests, vm.Need.Name)
 			common.Commands = append(common.Commands, shell.Join("pvesh", "set", path, "--cpu", common.Name))

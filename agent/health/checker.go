@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"headroom/agent/acceptance"
@@ -21,6 +22,7 @@ import (
 	"headroom/agent/storage"
 	"headroom/cmd/headroom/display"
 	"headroom/internal/blocker"
+	"headroom/internal/ha"
 	"headroom/internal/names"
 	"headroom/internal/units"
 	"headroom/planner"
@@ -237,26 +239,34 @@ func (c *Checker) findTiedVMs() (found findings) {
 // findStrandedUnderHA leaves out a guest that HA's own rule ties to this node, and one whose rules are not understood.
 func (c *Checker) findStrandedUnderHA(now *state.Snapshot) (found findings) {
 	manager := c.opts.Driver.Features().HA
-	if manager == nil {
+	if manager == nil || c.opts.State.Config().Planner.WaivesFailover {
 		return nil
 	}
 
-	var stranded []string
+	listResources := sync.OnceValue(func() map[planner.VMID]ha.GuestFacts { // most nodes have no tied guest
+		_, guests := manager.DescribeHA()
+		return guests
+	})
 
-	_, guests := manager.DescribeHA()
+	var stranded []string
 
 	for i := range now.VMs {
 		dom := &now.VMs[i].Domain
-		resource := guests[planner.VMID(dom.ID)].Resource
 
-		isTied := dom.Blockers.Has(blocker.LocalDisks) && !dom.Blockers.LacksOnlyReplica() ||
-			dom.Blockers.Has(blocker.TiedToHost) && dom.Metadata.RulesProblem == ""
-		if isTied && resource != nil && (!resource.Rule.IsStrict || len(resource.Rule.Priorities) > 1) {
+		hasLocalDisks := dom.Blockers.Has(blocker.LocalDisks) && !dom.Blockers.LacksOnlyReplica()
+		isTied := dom.Blockers.Has(blocker.TiedToHost) && dom.Metadata.RulesProblem == ""
+
+		if !hasLocalDisks && !isTied {
+			continue
+		}
+
+		resource := listResources()[planner.VMID(dom.ID)].Resource
+		if resource != nil && (!resource.Rule.IsStrict || len(resource.Rule.Priorities) > 1) {
 			stranded = append(stranded, dom.Name)
 		}
 	}
 
-	if len(stranded) > 0 && !c.opts.State.Config().Planner.WaivesFailover {
+	if len(stranded) > 0 {
 		found.add(
 			HACannotRecover,
 			"after its failure, HA could start these guests on no other node: "+names.ListFew(stranded),

@@ -34,7 +34,7 @@ func (c *Cluster) CheckRecovery() (recovery ha.Recovery) {
 
 // AdviseOnRecovery is CheckRecovery with the breaches, the cures of the crowdings, and the commands that prevent the rest.
 func (c *Cluster) AdviseOnRecovery() (recovery ha.Recovery, commands []string) {
-	for _, managed := range c.listHAClusters() {
+	for _, managed := range c.listHAClustersWithRelatives() {
 		found := managed.CheckRecovery()
 		found.Breaches = managed.ListBreaches()
 		managed.AddCures(&found)
@@ -56,17 +56,39 @@ func (c *Cluster) whyRecoveryWorse(before *Cluster) string {
 func (c *Cluster) listHAClusters() (clusters []ha.Cluster) {
 	settled := c.withoutExpected(isAnyHold).withArrivalsComplete()
 
+	for _, hosts := range settled.groupHostsByHAManager() {
+		clusters = append(clusters, settled.newHACluster(hosts))
+	}
+
+	return clusters
+}
+
+// listHAClustersWithRelatives also finds each guest's rivals and companions, which only the breaches need.
+func (c *Cluster) listHAClustersWithRelatives() (clusters []ha.Cluster) {
+	settled := c.withoutExpected(isAnyHold).withArrivalsComplete()
+
+	for _, hosts := range settled.groupHostsByHAManager() {
+		cluster := settled.newHACluster(hosts)
+		newRelatives(hosts).addToCluster(cluster)
+		clusters = append(clusters, cluster)
+	}
+
+	return clusters
+}
+
+func (c *Cluster) groupHostsByHAManager() (groups [][]*host) {
 	byPlatform := map[string][]*host{}
-	for _, h := range settled.hosts {
+	for _, h := range c.hosts {
 		if h.HA != nil {
 			byPlatform[h.Platform] = append(byPlatform[h.Platform], h)
 		}
 	}
 
 	for _, platform := range slices.Sorted(maps.Keys(byPlatform)) {
-		clusters = append(clusters, settled.newHACluster(byPlatform[platform]))
+		groups = append(groups, byPlatform[platform])
 	}
-	return clusters
+
+	return groups
 }
 
 // newHACluster takes the guests' nodes from the hosts, on which a question may have moved them.
@@ -86,15 +108,11 @@ func (c *Cluster) newHACluster(hosts []*host) (cluster ha.Cluster) {
 		refusals = c.checkStarts(resources)
 	}
 
-	relatives := newRelatives(hosts)
-
 	for _, h := range hosts {
 		node := c.newHANode(h)
 		for i := range h.VMs {
 			if vm := &h.VMs[i]; vm.HA != nil {
-				guest := c.newHAGuest(vm, hosts, refusals[0], nodes)
-				guest.Rivals, guest.Companions = relatives.listBoundTo(&vm.Need, h)
-				node.Guests = append(node.Guests, guest)
+				node.Guests = append(node.Guests, c.newHAGuest(vm, hosts, refusals[0], nodes))
 				refusals = refusals[1:]
 			} else {
 				node.Others = append(node.Others, vm.findConfiguredSize())

@@ -28,6 +28,20 @@ func newRelatives(hosts []*host) relatives {
 	return r
 }
 
+// addToCluster needs what newHACluster has made of the same hosts, which keeps their order and that of their guests.
+func (r relatives) addToCluster(cluster ha.Cluster) {
+	for k, h := range r.hosts {
+		guests := cluster[k].Guests
+
+		for i := range h.VMs {
+			if h.VMs[i].HA != nil {
+				guests[0].Rivals, guests[0].Companions = r.listBoundTo(&h.VMs[i].Need, h)
+				guests = guests[1:]
+			}
+		}
+	}
+}
+
 // listBoundTo leaves out the rules that are broken already.
 func (r relatives) listBoundTo(n *planner.Need, own *host) (rivals, companions []ha.Relative) {
 	zoneRule := planner.NewZoneRule(n.VM, n.AntiAffinity)

@@ -50,12 +50,8 @@ func checkPersistent(d *platform.Domain) {
 	}
 }
 
-// whyNoStop returns platform.Domain.StopHazard.
+// whyNoStop returns platform.Domain.StopHazard of a domain that no other program manages.
 func whyNoStop(x *libvirtxml.Domain) string {
-	if x.Metadata != nil && managerOf(x.Metadata.XML) != "" {
-		return managerOf(x.Metadata.XML) + " manages it"
-	}
-
 	if x.OnPoweroff != "" && x.OnPoweroff != "destroy" {
 		return "its setting on_poweroff keeps it from staying off"
 	}

@@ -61,7 +61,8 @@ func parseDomain(text string) (platform.Domain, error) {
 		}
 		rules.NoteContradictions(&d)
 		if manager := managerOf(x.Metadata.XML); manager != "" {
-			d.AddBlocker(blocker.New(blocker.TiedToHost, manager+" manages it").WithRemedy("move it with " + manager))
+			d.StopHazard = manager + " manages it"
+			d.AddBlocker(blocker.New(blocker.TiedToHost, d.StopHazard).WithRemedy("move it with " + manager))
 		}
 	}
 	d.Terraform = readTerraform(&x)
