@@ -51,6 +51,8 @@ type details struct {
 	// isOutdated makes Run read them again at once.
 	isOutdated bool
 	hostUse    hostUse
+	// drivesWithDeletedCD are settings such as "ide2".
+	drivesWithDeletedCD []string
 	// qemuVersion is that of the process. It is empty unless it is needed and known.
 	qemuVersion string
 	// hasHistory says that the VM's history needs nothing more of Proxmox VE.
@@ -172,6 +174,7 @@ func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (det
 	if d.isInferred && !isContainer(reference) {
 		d.check.LocalDisks, d.hiddenStorage = m.inferLocalDisks(ctx, d.config)
 	}
+	d.drivesWithDeletedCD = m.listDrivesWithDeletedCD(ctx, d.config)
 	d.hostUse = m.inspectSettings(reference, &d)
 	return d, err
 }
@@ -241,6 +244,7 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 	if d.volumes.blocker != "" {
 		dom.Block(d.volumes.blocker)
 	}
+	d.addDeletedCDs(dom)
 	d.checkQEMU(dom, isReplicated)
 	dom.Networks, dom.Volumes = d.listBridges(), d.describeVolumes()
 	d.hostUse.addToDomain(dom, d.config)

@@ -1,7 +1,6 @@
 package proxmox
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -73,14 +72,12 @@ func (d details) whyStopLosesData() string {
 // describeVolumes covers the same settings as the script of guestcmd.Restarts.
 func (d details) describeVolumes() (volumes guestspec.Volumes) {
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
-		value := string(d.config[key])
-		first, _, _ := strings.Cut(value, ",")
-		volume := cmp.Or(findProperty(value, "file"), findProperty(value, "volume"), first)
+		volume := findVolume(d.config[key])
 		isLocalMedium := func(disk localDisk) bool { return disk.Volume == volume && disk.isMedium() }
 
 		switch {
 		case !attachedVolumeKey.MatchString(key) && !volumeKey.MatchString(key), volume == "none":
-		case slices.ContainsFunc(d.check.LocalDisks, isLocalMedium):
+		case slices.ContainsFunc(d.check.LocalDisks, isLocalMedium), slices.Contains(d.drivesWithDeletedCD, key):
 			volumes.LocalDrives = append(volumes.LocalDrives, key)
 		default:
 			volumes.Checked = append(volumes.Checked, volume)
@@ -139,6 +136,5 @@ func (m *Manager) AdviseOnMedia(failedNode string, g platform.Restart) string {
 		return ""
 	}
 
-	return g.Name + " has a CD that only " + failedNode + " has. Eject it first: run `" + command +
-		"` on any surviving node."
+	return g.Name + " has a CD that no other node has. Eject it first: run `" + command + "` on any surviving node."
 }

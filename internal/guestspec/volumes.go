@@ -4,6 +4,6 @@ package guestspec
 type Volumes struct {
 	// Checked has all but the media in LocalDrives.
 	Checked []string `json:"checked,omitempty"`
-	// LocalDrives have a medium that only this host has. The guest starts elsewhere once that is ejected.
+	// LocalDrives have a medium that no other host has. The guest starts elsewhere once that is ejected.
 	LocalDrives []string `json:"local_drives,omitempty"`
 }
