@@ -17,6 +17,7 @@ var guestTools = []tool{
 	{"qm create", 1, newLockedTool((*Cluster).createVM)},
 	{"qm start", 1, (*Nodes).startGuest},
 	{"qm status", 1, newLockedTool((*Cluster).showStatus)},
+	{"qm shutdown", 1, onGuest(shutDownGuest)},
 	{"qm stop", 1, onGuest(stopGuest)},
 	{"qm destroy", 1, onGuest(destroyGuest)},
 	{"qm set", 1, onGuest(setOptions)},
@@ -84,10 +85,16 @@ func (c *Cluster) newCreatedGuest(call toolCall) (*guest, error) {
 	return g, setOptions(c, g, call)
 }
 
-// allocateVolume replaces a size in the configuration, such as "shared:1", with a volume.
+// allocateVolume replaces a size in the configuration, such as "shared:1", with a volume. An import has 1 MiB.
 func (g *guest) allocateVolume(key string) {
 	storage, size, _ := strings.Cut(fmt.Sprint(g.config[key]), ":")
-	g.config[key] = fmt.Sprintf("%s:%d/vm-%[2]d-disk-0.raw,size=%sG", storage, g.vmid, size)
+
+	size += "G"
+	if strings.Contains(size, "import-from=") {
+		size = "1M"
+	}
+
+	g.config[key] = fmt.Sprintf("%s:%d/vm-%[2]d-disk-0.raw,size=%s", storage, g.vmid, size)
 }
 
 func (g *guest) makeMAC() string {
@@ -183,14 +190,18 @@ func (c *Cluster) showStatus(call toolCall) (string, error) {
 	return "status: running\n", nil
 }
 
-func stopGuest(c *Cluster, g *guest, _ toolCall) error {
+func shutDownGuest(c *Cluster, g *guest, _ toolCall) error { return c.endGuest(g, "qmshutdown") }
+
+func stopGuest(c *Cluster, g *guest, _ toolCall) error { return c.endGuest(g, "qmstop") }
+
+func (c *Cluster) endGuest(g *guest, taskKind string) error {
 	if err := c.checkGuest(g); err != nil {
 		return err
 	}
 
 	g.stop()
 	g.isPaused = false
-	c.addEndedTask(g, "qmstop")
+	c.addEndedTask(g, taskKind)
 
 	return nil
 }

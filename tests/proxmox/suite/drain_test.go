@@ -67,7 +67,7 @@ func leaveToHA(c *cluster) {
 	db := c.startVM("db", drained)
 	web := c.startVM("web", drained)
 
-	c.addToHA(db, drained)
+	c.addToHA(drained, db)
 	c.restrictTo(db, fmt.Sprintf("%s:2,%s:1", drained, other))
 	c.awaitOutput("HA rule only-"+db.Name, "doctor %s --on %s", db, drained)
 	c.awaitMovable(web, drained)

@@ -124,14 +124,16 @@ func cutPower(c *cluster) {
 
 	c.onNode(failed, "qm template %d", template.VMID)
 	c.onNode(failed, "qm set %d --lock backup", locked.VMID)
-	c.addToHA(db, failed)
+	c.setRules(db, failed, "headroom.host.must-not."+asked.name)
+	c.addToHA(failed, db)
+	c.runPrintedHARules(asked, "HA may restart "+db.Name+" on "+asked.name)
 	c.awaitMovable(left, failed)
 
 	restore := c.switchOff(failed)
 
-	c.t.Log("HA recovers its guest, and headroom names the others")
+	c.t.Log("HA recovers its guest within the printed rule, and headroom names the others")
 	c.awaitFates(asked, failed, map[guest]api.GuestState{db: "recovered", locked: "down", left: "down"})
-	c.failOn(c.checkRunsOn(db, survivors, c.findOwner(db, asked)))
+	c.failOn(c.checkRunsOn(db, survivors, survivors[1]))
 
 	c.t.Log("the printed command unlocks a guest")
 	statement := c.headroom("health --powered-off %s --on %s", failed, asked)

@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,15 +44,33 @@ func (c *cluster) nameGuest(role string) guest {
 	return guest{VMID: c.lastVMID, Name: fmt.Sprint(role, c.lastVMID)}
 }
 
-// createVM makes one without an operating system, on shared storage. It needs no KVM, so the nodes may be virtual.
+// bootCode is all that a VM runs. It sleeps until the power button of ACPI is pressed, and then powers the VM off.
+const bootCode = "\xba\x02\x06\xb8\x00\x01\xef" + // mov dx, PM1_EN; mov ax, PWRBTN_EN; out dx, ax
+	"\xba\x00\x06\xfb\xf4\xed" + // wait: mov dx, PM1_STS; sti; hlt; in ax, dx
+	"\xf6\xc4\x01\x74\xf5" + // test ah, PWRBTN_STS; jz wait
+	"\xba\x04\x06\xb8\x00\x20\xef\xf4" // mov dx, PM1_CNT; mov ax, SLP_EN; out dx, ax; hlt
+
+const diskImage = ownDir + "/disk.raw"
+
+func (c *cluster) writeDiskImage(n node) {
+	c.t.Helper()
+
+	sector := make([]byte, 512)
+	copy(sector, bootCode)
+	copy(sector[510:], "\x55\xaa")
+
+	c.onNode(n, "echo %s | base64 -d >%s && truncate -s 1M %[2]s", base64.StdEncoding.EncodeToString(sector), diskImage)
+}
+
+// createVM makes one on shared storage. It needs no KVM, so the nodes may be virtual.
 func (c *cluster) createVM(role string, n node) guest {
 	c.t.Helper()
 
 	const command = "qm create %d --name %s --tags %s --memory 32 --kvm 0 --cpu qemu64 --boot order=scsi0 " +
-		"--scsi0 %s:1 --net0 virtio,bridge=%s"
+		"--scsi0 %s:0,import-from=%s --net0 virtio,bridge=%s"
 
 	g := c.nameGuest(role)
-	c.onNode(n, command, g.VMID, g.Name, ownTag, c.storage, c.bridge)
+	c.onNode(n, command, g.VMID, g.Name, ownTag, c.storage, diskImage, c.bridge)
 
 	return g
 }
@@ -79,12 +98,23 @@ func (c *cluster) createContainer(role string, n node) guest {
 	return g
 }
 
-// addToHA returns once HA has accepted a running VM.
-func (c *cluster) addToHA(g guest, n node) {
+// setRules gives a VM tags of headroom.
+func (c *cluster) setRules(g guest, n node, tags ...string) {
+	c.t.Helper()
+	c.onNode(n, "qm set %d --tags '%s;%s'", g.VMID, ownTag, strings.Join(tags, ";"))
+}
+
+// addToHA returns once HA has accepted the running VMs of a node.
+func (c *cluster) addToHA(n node, guests ...guest) {
 	c.t.Helper()
 
-	c.onNode(n, "ha-manager add vm:%d", g.VMID)
-	c.awaitHA(g, n)
+	for _, g := range guests {
+		c.onNode(n, "ha-manager add vm:%d", g.VMID)
+	}
+
+	for _, g := range guests {
+		c.awaitHA(g, n)
+	}
 }
 
 // awaitHA waits until HA calls a VM started on a node, and that node's manager is active.

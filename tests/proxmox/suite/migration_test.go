@@ -112,7 +112,7 @@ func pinByPrintedTag(c *cluster) {
 func migrateUnderHA(c *cluster) {
 	from, to := c.nodes[0], c.nodes[1]
 	db := c.startVM("db", from)
-	c.addToHA(db, from)
+	c.addToHA(from, db)
 	c.awaitMovable(db, from)
 
 	c.expectSuccess(c.migrate(db, from, to), fmt.Sprintf("%s runs on %s", db, to))
@@ -125,7 +125,7 @@ func migrateUnderHA(c *cluster) {
 func obeyNodeAffinity(c *cluster) {
 	from, forbidden, allowed := c.nodes[0], c.nodes[1], c.nodes[2]
 	db := c.startVM("db", from)
-	c.addToHA(db, from)
+	c.addToHA(from, db)
 	c.awaitMovable(db, from)
 
 	c.restrictTo(db, from.name+","+allowed.name)

@@ -25,6 +25,7 @@ func (c *cluster) claim() {
 
 	for _, n := range c.nodes {
 		c.onNode(n, "mkdir -p %s", ownDir)
+		c.writeDiskImage(n)
 	}
 
 	c.deleteGuests()

@@ -55,6 +55,7 @@ var scenarios = []scenario{
 	{"MigrationUnderHA", migrating, migrateUnderHA},
 	{"RuleOfHAKeepsVM", migrating, obeyNodeAffinity},
 	{"MaintenanceModeOfHA", migrating, leaveToHA},
+	{"PrintedRulesOfHA", migrating, addPrintedHARules},
 	{"DryRunUpdatesNothing", migrating, previewUpdate},
 	{"UpdateWithReboot", migrating, updateAndReboot},
 	{"PowerCut", migrating, cutPower},
