@@ -217,6 +217,7 @@ func (w *Watcher) closeCases(hosts []cluster.Host) {
 }
 
 func (w *Watcher) closeCase(id planner.HostID) {
+	w.recordLateRecoveries(w.cases[id])
 	w.keepIncident(w.cases[id].outage)
 	delete(w.cases, id)
 	delete(w.testimony.proofs, id)
@@ -288,8 +289,7 @@ func (w *Watcher) recordRecoveries(c *openCase) {
 		for i := range c.Guests {
 			g := &c.Guests[i]
 
-			isSame := g.VM == dom.ID || g.Reference != "" && g.Reference == dom.Reference
-			if !isSame || g.IsRecorded || !g.WasLost || g.State != api.GuestRecovered {
+			if !g.isRunningAs(&dom) || g.IsRecorded || !g.WasLost || g.State != api.GuestRecovered {
 				continue
 			}
 
@@ -306,6 +306,29 @@ func (w *Watcher) recordRecoveries(c *openCase) {
 			}
 		}
 	}
+}
+
+// recordLateRecoveries is for a case that ends. The platform's list lags, and may still have a guest on the failed host
+// that already runs here. The host has only just returned, so the guest cannot have migrated from there.
+func (w *Watcher) recordLateRecoveries(c *openCase) {
+	if !c.isOffline() { // also if this agent has just started, and does not know when the host has returned
+		return
+	}
+
+	for _, dom := range w.opts.ListRunning() {
+		for i := range c.Guests {
+			g := &c.Guests[i]
+			if g.WasLost && !dom.Incoming && g.isRunningAs(&dom) {
+				g.State, g.Host, g.Reason = api.GuestRecovered, w.opts.Name, ""
+			}
+		}
+	}
+
+	w.recordRecoveries(c)
+}
+
+func (g *lostGuest) isRunningAs(dom *platform.Domain) bool {
+	return g.VM == dom.ID || g.Reference != "" && g.Reference == dom.Reference
 }
 
 // mayReturn is false on a platform whose failed host keeps the definitions of its guests, and for a guest without failback.
