@@ -12,8 +12,7 @@ var printedHARule = regexp.MustCompile("ha-manager rules [^`\n]+")
 func (c *cluster) runPrintedHARules(n node, risk string) {
 	c.t.Helper()
 
-	printed := c.awaitOutput(risk, "rules --on %s", n)
-	c.failOn(printed.checkOutput(printedHARule.String()))
+	printed := c.awaitOutput(risk+"(?s:.*)"+printedHARule.String(), "rules --on %s", n)
 
 	capacity := c.headroom("capacity --on %s", n)
 	c.failOn(capacity.checkOutput(risk))
