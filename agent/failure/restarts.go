@@ -75,7 +75,41 @@ func (w *Watcher) StatePoweredOff(ctx context.Context, s api.PowerOffStatement) 
 	w.addCommands(ctx, &plan, c, s, fates)
 	plan.Notes = append(plan.Notes, w.adviseOnLocks(c, plan.Failure.Guests)...)
 
+	if !s.Force {
+		plan.Notes = append(plan.Notes, w.adviseOnForce(ctx, reports, c, plan.Failure.Guests)...)
+	}
+
 	return plan, nil
+}
+
+// adviseOnForce names the guests that only anti-affinity keeps down.
+func (w *Watcher) adviseOnForce(
+	ctx context.Context,
+	reports capacity.Reports,
+	c *openCase,
+	guests []api.GuestFate,
+) (notes []string) {
+	isStranded := func(g api.GuestFate) bool { return g.Fate == api.FateStranded }
+	if !slices.ContainsFunc(guests, isStranded) {
+		return nil
+	}
+
+	forcedFates := w.predictFates(ctx, reports, packing.FailedHosts{First: c.HostID, MayShare: true})
+
+	var freed []string
+
+	for _, forced := range w.addFates(c, forcedFates).Guests {
+		wasStranded := func(g api.GuestFate) bool { return g.VM == forced.VM && isStranded(g) }
+		if awaitsOperator(forced) && slices.ContainsFunc(guests, wasStranded) {
+			freed = append(freed, forced.Name)
+		}
+	}
+
+	if len(freed) == 0 {
+		return nil
+	}
+
+	return []string{"To restart " + names.ListFew(freed) + " against anti-affinity, add --force."}
 }
 
 // findCase refuses a statement that the evidence contradicts.

@@ -136,5 +136,6 @@ func (m *Manager) AdviseOnMedia(failedNode string, g platform.Restart) string {
 		return ""
 	}
 
-	return g.Name + " has a CD that no other node has. Eject it first: run `" + command + "` on any surviving node."
+	return g.Name + " had a CD that no other node has. Unless it is ejected, first run `" + command +
+		"` on any surviving node."
 }

@@ -110,6 +110,10 @@ func (c *healthCmd) restartGuests(ctx context.Context, stated recovery.Statement
 	}
 
 	down := outcome.markRecovered()
+	if len(down) == 0 {
+		outcome.Notes = nil // they say what a guest needs before it starts
+	}
+
 	if err := c.printResult(
 		outcome,
 		func(w *tabwriter.Writer) { writeRestartPlan(w, &outcome.RestartPlan) },
@@ -172,7 +176,9 @@ func writeRestartPlan(w io.Writer, plan *api.RestartPlan) {
 	}
 
 	if len(plan.Commands) > 0 {
-		cli.WriteRow(w, "\nRun this as root on any surviving node, before "+display.Time(plan.ValidUntil)+":\n")
+		validUntil := display.Time(plan.ValidUntil)
+
+		cli.WriteRow(w, "\nAdd --restart, or run this as root on any surviving node, before "+validUntil+":\n")
 		writeNotes(w, plan.Commands)
 	}
 }

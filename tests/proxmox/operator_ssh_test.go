@@ -26,7 +26,7 @@ type operatorSSH struct {
 
 func (o *operatorSSH) runAsRoot(ctx context.Context, _, node, script string, out io.Writer) (err error) {
 	if strings.HasPrefix(script, "bash -c ") {
-		return o.runRestart(node, script)
+		return o.runRestart(node, script, out)
 	}
 
 	time.Sleep(time.Second)
@@ -47,16 +47,25 @@ func (o *operatorSSH) runAsRoot(ctx context.Context, _, node, script string, out
 	return err
 }
 
-func (o *operatorSSH) runRestart(node, script string) error {
+// runRestart succeeds even if the start's task fails, as pvesh does.
+func (o *operatorSSH) runRestart(node, script string, out io.Writer) error {
 	o.shell.Lock()
 	defer o.shell.Unlock()
 
 	run := o.runShell(node, []string{script})
+	fmt.Fprint(out, run.output)
+
 	if len(run.started) == 0 {
-		return errors.New(strings.TrimSpace(run.output))
+		return errors.New("exit status 1")
 	}
 
-	return errors.Join(run.harms...)
+	for _, harm := range run.harms {
+		fmt.Fprintln(out, harm)
+	}
+
+	fmt.Fprintln(out, "UPID:"+node+":0000061A:00010C8F:6B42D2B3:qmstart:")
+
+	return nil
 }
 
 func (o *operatorSSH) runCommand(node, command string, out io.Writer) error {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -94,13 +96,32 @@ func TestRestartedGuestsComeHome(t *testing.T) {
 	}
 }
 
+func TestGuestsComeHomeIfTheNodeReturnsRightAfterTheirRestart(t *testing.T) {
+	playSmallSite(t, judge.Ceph, nil, func(s *simulation) {
+		s.cutPower("h0")
+		time.Sleep(4 * time.Minute)
+
+		s.restartGuests(api.PowerOffStatement{})
+		time.Sleep(10 * time.Second)
+		s.restorePower("h0")
+
+		states := s.bringBack(api.ReturnRequest{})
+		if states["files"] != api.ReturnDone || states["shop"] != api.ReturnDone {
+			t.Errorf("the return has %v", states)
+		}
+	})
+}
+
 func TestGuestThatDoesNotStartIsAProblemUntilAcknowledged(t *testing.T) {
 	playSmallSite(t, judge.Ceph, nil, func(s *simulation) {
 		s.cutPower("h0")
 		time.Sleep(4 * time.Minute)
 		s.change(func() { s.guests[101].lacksStorage = s.nodeNames() })
 
-		if errs := s.restartGuests(api.PowerOffStatement{}); errs["files"] == "" || errs["shop"] != "" {
+		wanted := regexp.MustCompile("^[^;]*storage[^;]*; fix that, and run `qm start 101` on h[12]$")
+
+		errs := s.restartGuests(api.PowerOffStatement{})
+		if !wanted.MatchString(errs["files"]) || errs["shop"] != "" {
 			t.Fatalf("the errors are %q", errs)
 		}
 
@@ -129,6 +150,13 @@ func TestForceSuspendsAntiAffinityForARestart(t *testing.T) {
 		s.startAgents()
 		s.cutPower("h0")
 		time.Sleep(4 * time.Minute)
+
+		const hint = "To restart web0 against anti-affinity, add --force."
+
+		notes := s.statePoweredOff(api.PowerOffStatement{}).Notes
+		if !slices.Contains(notes, hint) {
+			t.Errorf("the notes are %q", notes)
+		}
 
 		unforced := s.restartGuests(api.PowerOffStatement{})
 		forced := s.restartGuests(api.PowerOffStatement{Force: true})

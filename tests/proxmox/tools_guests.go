@@ -141,14 +141,24 @@ func (c *Cluster) addEndedTask(g *guest, kind string) {
 	t.ended = time.Now()
 }
 
-// startByPath knows only /nodes/NODE/qemu/VMID/status/start.
+// startByPath knows only /nodes/NODE/qemu/VMID/status/start. If the task fails, pvesh prints its error, and succeeds.
 func (n *Nodes) startByPath(call toolCall) (string, error) {
 	parts := strings.Split(strings.TrimSuffix(call.arguments[0], "/status/start"), "/")
 	if len(parts) != 5 || parts[3] != "qemu" {
 		return "", fmt.Errorf("the mock has no handler for '%s'", call.arguments[0])
 	}
 
-	return n.startGuest(toolCall{node: parts[2], arguments: parts[4:]})
+	start := toolCall{node: parts[2], arguments: parts[4:]}
+	if _, err := newLockedTool((*Cluster).showStatus)(n, start); err != nil {
+		return "", err
+	}
+
+	output, err := n.startGuest(start)
+	if err != nil {
+		return err.Error() + "\n", nil
+	}
+
+	return output, nil
 }
 
 func (n *Nodes) startGuest(call toolCall) (string, error) {

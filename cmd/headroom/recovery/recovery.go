@@ -4,6 +4,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,18 +130,29 @@ func (r Runner) restartGuest(ctx context.Context, all guestcmd.Restarts, guest g
 	all.Guests = []guestcmd.Restart{guest}
 	lines, _ := all.FormatScript() // bindToStatement has checked it
 
-	err := r.RunAsRoot(ctx, guest.Node, "bash -c "+shell.Enclose(strings.Join(lines, "\n")), io.Discard)
-	if err == nil {
-		err = r.awaitRunning(ctx, guest)
+	result := Result{Name: guest.Name, VMID: guest.Reference, Node: guest.Node}
+
+	var output scriptOutput
+
+	err := r.RunAsRoot(ctx, guest.Node, "bash -c "+shell.Enclose(strings.Join(lines, "\n"))+" 2>&1", &output)
+	if err != nil {
+		result.Error = cmp.Or(output.joinMessages(), err.Error())
+		return result
 	}
 
-	result := Result{Name: guest.Name, VMID: guest.Reference, Node: guest.Node}
-	if err != nil {
-		result.Error = err.Error()
+	// pvesh also succeeds if the task of the start fails, and only prints its error.
+	err = r.awaitRunning(ctx, guest)
+	if errors.Is(err, errNotRunning) {
+		cause := cmp.Or(output.joinMessages(), err.Error())
+		result.Error = fmt.Sprintf("%s; fix that, and run `%s` on %s", cause, guest.FormatStart(), guest.Node)
+	} else if err != nil {
+		result.Error = "it is not known whether it runs: " + err.Error()
 	}
 
 	return result
 }
+
+var errNotRunning = errors.New("it does not run, and its last task may say why")
 
 func (r Runner) awaitRunning(ctx context.Context, guest guestcmd.Restart) error {
 	for deadline := time.Now().Add(runningTime); ; time.Sleep(pollPause) {
@@ -152,10 +164,33 @@ func (r Runner) awaitRunning(ctx context.Context, guest guestcmd.Restart) error 
 		case err == nil && guestcmd.ReadStatus(output.String()) == guestcmd.Running:
 			return nil
 		case ctx.Err() != nil || time.Now().After(deadline):
-			return errors.Join(
-				errors.New("its start has not failed, but it does not run: see its last task on "+guest.Node),
-				err,
-			)
+			return cmp.Or(err, errNotRunning)
 		}
 	}
+}
+
+// scriptOutput keeps the end of what is written to it, which has the error.
+type scriptOutput []byte
+
+func (o *scriptOutput) Write(text []byte) (int, error) {
+	const keptBytes = 600
+
+	all := append(*o, text...)
+	*o = all[max(0, len(all)-keptBytes):]
+
+	return len(text), nil
+}
+
+// joinMessages returns one line, without the ID of the task.
+func (o *scriptOutput) joinMessages() string {
+	var messages []string
+
+	for line := range strings.Lines(string(*o)) {
+		message := strings.TrimSpace(line)
+		if message != "" && !strings.HasPrefix(message, "UPID:") {
+			messages = append(messages, message)
+		}
+	}
+
+	return strings.Join(messages, "; ")
 }
