@@ -3,6 +3,7 @@ package sites
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"testing"
 
 	"headroom/cmd/headroom/actions"
@@ -47,9 +48,20 @@ func drawZoned(seed uint64) []HostSpec {
 	return hosts
 }
 
-// ApplyRandomPlan approves the steps of a random site's plan in their order, and returns their number.
-// Each must migrate: the plan has judged it as its real source and destination do.
-func ApplyRandomPlan(t *testing.T, seed uint64) (steps int, result Result) {
+// sourceVerdicts are the reasons for which a source drops a step when it weighs it again, with the present demand.
+var sourceVerdicts = regexp.MustCompile(
+	`no migration for load balancing|would not relieve enough contention|N\+1 (would be lost|holds without it)`,
+)
+
+// AppliedPlan is what came of approving a whole plan.
+type AppliedPlan struct {
+	Result
+	// Steps counts all, and Reweighed those that their source has dropped with one of the sourceVerdicts.
+	Steps, Reweighed int
+}
+
+// ApplyRandomPlan approves the steps of a random site's plan in their order. No destination may refuse one.
+func ApplyRandomPlan(t *testing.T, seed uint64) (out AppliedPlan) {
 	Run(t, "advise", func(s *Site) {
 		s.addHosts(drawZoned(seed))
 		s.WarmUp()
@@ -58,16 +70,21 @@ func ApplyRandomPlan(t *testing.T, seed uint64) (steps int, result Result) {
 		plan := s.Hosts[0].AskPlan()
 
 		for _, r := range s.Hosts[0].ApproveSteps(plan.ListMoves()) {
-			if r.State != actions.Migrated {
-				vms := display.NameVMs(r.Migration)
+			switch vms := display.NameVMs(r.Migration); {
+			case r.State == actions.Migrated:
+			case r.State == actions.Dropped && sourceVerdicts.MatchString(r.Reason):
+				t.Logf("the source has dropped the step of %s: %s", vms, r.Reason)
+
+				out.Reweighed++
+			default:
 				j.report(Contradiction, "the step of %s to %s is %s: %s", vms, r.Migration.To.Name, r.State, r.Reason)
 			}
 		}
 
 		j.checkRules()
 
-		steps, result = len(plan.Steps), j.Result
+		out.Steps, out.Result = len(plan.Steps), j.Result
 	})
 
-	return steps, result
+	return out
 }

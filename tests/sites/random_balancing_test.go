@@ -89,12 +89,15 @@ func playConsiderate(t *testing.T, seed uint64, sum *tally) {
 	sum.expect("migrations for load balancing", r.BalanceMigrations)
 }
 
+var reweighedPlans = rate{"plans with a step that its source drops", 0.2}
+
 // playPlan applies a whole plan on a site with zones and rules.
 func playPlan(t *testing.T, seed uint64, sum *tally) {
-	steps, r := sites.ApplyRandomPlan(t, seed)
-	reportFindings(t, &r)
+	r := sites.ApplyRandomPlan(t, seed)
+	reportFindings(t, &r.Result)
 
-	sum.expect("steps", steps)
+	sum.count(reweighedPlans, r.Reweighed > 0)
+	sum.expect("steps", r.Steps)
 }
 
 var (
