@@ -43,7 +43,7 @@ func (c *acceptCmd) writeTerraformAcceptances(w *tabwriter.Writer, result api.Te
 		cli.WriteRow(w, "Accepted "+summary+" A guest that is created later needs its own consent.")
 	}
 
-	writeUnreachable(w, result.Silent)
+	cli.WriteGaps(w, describeUnreachable(result.Silent))
 	if len(guests) > 0 && !c.reachesAllHosts {
 		cli.WriteRow(w, "Repeat this on each other host, or use an operator certificate.")
 	}

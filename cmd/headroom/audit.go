@@ -77,40 +77,49 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 	}
 	commands = keepNewest(commands, q.Limit, func(o hostCommand) time.Time { return o.At })
 	return errors.Join(missing, c.printResult(commands, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, append([]string{"HOST"}, c.listColumns()...)...)
-		for _, o := range commands {
-			cli.WriteRow(w, append([]string{o.Host}, c.listCells(o.Order)...)...)
-		}
+		host := display.Columns[hostCommand]{{Head: "HOST", Cell: func(o hostCommand) string { return o.Host }}}
+		others := display.Embed(func(o hostCommand) *api.Order { return &o.Order }, c.listColumns()...)
+		cli.WriteTable(w, append(host, others...).Tabulate(commands, display.GapsInVerdict))
 	}))
 }
 
 func (c *auditCmd) writeTable(w *tabwriter.Writer, commands []api.Order) {
-	cli.WriteRow(w, c.listColumns()...)
-	for _, o := range commands {
-		cli.WriteRow(w, c.listCells(o)...)
+	cli.WriteTable(w, c.listColumns().Tabulate(commands, display.NoGaps))
+}
+
+func (c *auditCmd) listColumns() display.Columns[api.Order] {
+	if c.verbose {
+		return display.Columns[api.Order]{
+			{Head: "TIME", Cell: func(o api.Order) string { return display.Time(o.At) }},
+			{Head: "USER", Cell: func(o api.Order) string { return o.User }},
+			{Head: "LOGIN", Cell: func(o api.Order) string { return display.OrAbsent(o.LoginUser) }},
+			{Head: "PROGRAM", Cell: func(o api.Order) string { return display.OrAbsent(o.Program) }},
+			{Head: "FROM", Cell: func(o api.Order) string { return display.OrAbsent(o.From) }},
+			{Head: "COMMAND", Cell: func(o api.Order) string { return o.Order }},
+			{Head: "ON", Cell: func(o api.Order) string { return display.OrAbsent(o.Target) }},
+			{Head: "DETAILS", Cell: func(o api.Order) string { return display.OrAbsent(string(o.Details)) }},
+			{Head: "REFUSED", Cell: func(o api.Order) string { return display.OrAbsent(o.Error) }},
+		}
+	}
+
+	return display.Columns[api.Order]{
+		{Head: "TIME", Cell: func(o api.Order) string { return display.Time(o.At) }},
+		{Head: "USER", Cell: describeUser},
+		{Head: "COMMAND", Cell: describeCommandRun},
 	}
 }
 
-func (c *auditCmd) listColumns() []string {
-	if c.verbose {
-		return []string{"TIME", "USER", "LOGIN", "PROGRAM", "FROM", "COMMAND", "ON", "DETAILS", "REFUSED"}
-	}
-	return []string{"TIME", "USER", "COMMAND"}
-}
-
-func (c *auditCmd) listCells(o api.Order) []string {
-	if c.verbose {
-		return []string{display.Time(o.At), o.User, display.OrAbsent(o.LoginUser), display.OrAbsent(o.Program), display.OrAbsent(o.From),
-			o.Order, display.OrAbsent(o.Target), display.OrAbsent(string(o.Details)), display.OrAbsent(o.Error)}
-	}
+func describeUser(o api.Order) string {
 	user := o.User
 	if o.LoginUser != "" {
 		user = o.LoginUser + " as " + user
 	}
+
 	if o.From != "" {
 		user += " from " + o.From
 	}
-	return []string{display.Time(o.At), user, cellEscapes.Replace(describeCommandRun(o))}
+
+	return user
 }
 
 // describeCommandRun returns an entry of the audit log as in "drain (reason new disks, with disks)".

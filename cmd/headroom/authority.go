@@ -174,13 +174,16 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	return nil
 }
 
+var authorityColumns = display.Columns[authorityHost]{
+	{Head: "HOST", Cell: func(h authorityHost) string { return h.Name }},
+	{Head: "ID", Cell: func(h authorityHost) string { return display.OrAbsent(h.ID) }},
+	{Head: "ADDRESS", Cell: func(h authorityHost) string { return display.OrAbsent(h.Address) }},
+	{Head: "CERTIFICATE UNTIL", Cell: func(h authorityHost) string { return display.IfKnown(h.Expires, formatDate) }},
+	{Head: "PROBLEM", Cell: func(h authorityHost) string { return display.OrAbsent(h.Error) }},
+}
+
+func formatDate(t time.Time) string { return t.Format(time.DateOnly) }
+
 func authorityTable(w *tabwriter.Writer, hosts []authorityHost) {
-	cli.WriteRow(w, "HOST", "ID", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
-	for _, h := range hosts {
-		until := display.Absent
-		if h.Expires != nil {
-			until = h.Expires.Format(time.DateOnly)
-		}
-		cli.WriteRow(w, h.Name, display.OrAbsent(h.ID), display.OrAbsent(h.Address), until, display.OrAbsent(h.Error))
-	}
+	cli.WriteTable(w, authorityColumns.Tabulate(hosts, display.NoGaps))
 }

@@ -226,20 +226,39 @@ func writeCapacityDetails(w io.Writer, c *api.Capacity, withoutGuests []api.Full
 	}
 }
 
-func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
-	cli.WriteRow(w, "\nWITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE", "MEMORY USED", "NEEDED", "ALLOCATED")
-	var homeless []string
-	for i, l := range append(c.Hosts, c.Zones...) {
-		fits, drains := display.JudgeFailure(c, &l).Word, ""
-		if i >= len(c.Hosts) {
-			l.Name = "zone " + l.Name
-		} else if l.Drain != nil {
-			drains = yesNo(l.Drain.Empties)
+func tabulateLosses(c *api.Capacity, losses []api.Loss) display.Table {
+	describeDrain := func(l api.Loss) string {
+		if l.Drain == nil {
+			return display.Absent
 		}
-		memory := display.DescribeMemory(l.Memory)
-		cli.WriteRow(w, l.Name, display.GuestCell(l.VMs, l.Containers), fits, display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()),
-			display.UsedShare(l.Hardware), memory.Needed, memory.Allocated)
 
+		return yesNo(l.Drain.Empties)
+	}
+	columns := display.Columns[api.Loss]{
+		{Head: "WITHOUT", Cell: func(l api.Loss) string { return l.Name }},
+		{Head: "VMS", Cell: func(l api.Loss) string { return display.GuestCell(l.VMs, l.Containers) }},
+		{Head: "FIT", Cell: func(l api.Loss) string { return display.JudgeFailure(c, &l).Word }},
+		{Head: "DRAIN", Cell: describeDrain},
+		{Head: "LIMITING RESOURCE", Cell: func(l api.Loss) string { return display.OrAbsent(l.DescribeScarcest()) }},
+		{Head: "MEMORY USED", Cell: func(l api.Loss) string { return display.UsedShare(l.Hardware) }},
+		{Head: "NEEDED", Cell: func(l api.Loss) string { return display.DescribeMemory(l.Memory).Needed }},
+		{Head: "ALLOCATED", Cell: func(l api.Loss) string { return display.DescribeMemory(l.Memory).Allocated }},
+	}
+
+	return columns.Tabulate(losses, display.GapsInVerdict)
+}
+
+func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
+	losses := slices.Clone(c.Hosts)
+	for _, zone := range c.Zones {
+		zone.Name = "zone " + zone.Name
+		losses = append(losses, zone)
+	}
+
+	writeTables(w, tabulateLosses(c, losses))
+
+	var homeless []string
+	for _, l := range losses {
 		if l.FitsAtMeasuredUse && !verbose {
 			l.Drain, l.Homeless = nil, slices.DeleteFunc(slices.Clone(l.Homeless), func(vm api.HomelessVM) bool { return !vm.IsBound })
 		}
@@ -254,19 +273,21 @@ func writeLosses(w io.Writer, c *api.Capacity, verbose bool) {
 	}
 }
 
+var moreVMsColumns = display.Columns[api.MoreVMs]{
+	{Head: "CLASS", Cell: func(m api.MoreVMs) string { return m.Class }},
+	{Head: "VCPUS", Cell: func(m api.MoreVMs) string { return fmt.Sprintf("%g", m.VCPU) }},
+	{Head: "MEMORY(MiB)", Cell: func(m api.MoreVMs) string { return display.MiB(m.MemoryMiB) }},
+	{Head: "MORE VMS WITH N+1", Cell: func(m api.MoreVMs) string { return itoa(m.WithoutHost) }},
+	{
+		Head:       "WITH ZONE FAILOVER",
+		Cell:       func(m api.MoreVMs) string { return display.IfKnown(m.WithoutZone, itoa) },
+		IsOptional: true,
+	},
+}
+
 func writeMoreVMs(w io.Writer, c *api.Capacity) {
-	head := []string{"\nCLASS", "VCPUS", "MEMORY(MiB)", "MORE VMS WITH N+1"}
-	if len(c.Zones) > 0 {
-		head = append(head, "WITH ZONE FAILOVER")
-	}
 	if len(c.ListMore()) > 0 {
-		cli.WriteRow(w, head...)
-	}
-	for _, m := range c.ListMore() {
-		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), display.MiB(m.MemoryMiB), itoa(m.WithoutHost)}
-		if m.WithoutZone != nil {
-			row = append(row, itoa(*m.WithoutZone))
-		}
-		cli.WriteRow(w, row...)
+		cli.WriteRow(w)
+		cli.WriteTable(w, moreVMsColumns.Tabulate(c.ListMore(), display.GapsInVerdict))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 	"headroom/internal/fileio"
 	"headroom/mesh"
 	"headroom/mesh/authority"
@@ -93,14 +94,8 @@ func (c *operatorCmd) listOperators() error {
 		return err
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
-		if len(list) == 0 {
-			cli.WriteRow(w, "No operator has a valid certificate. `headroom cert operator NAME` issues one.")
-			return
-		}
-		cli.WriteRow(w, "OPERATOR", "ACCESS", "UNTIL")
-		for _, o := range list {
-			cli.WriteRow(w, o.Name, describeRights(o), o.Expires.Local().Format("2006-01-02 15:04"))
-		}
+		const ifEmpty = "No operator has a valid certificate. `headroom cert operator NAME` issues one."
+		writeTableOr(w, operatorColumns.Tabulate(list, display.NoGaps), ifEmpty)
 	})
 }
 
@@ -207,4 +202,10 @@ func (c *operatorCmd) preparePath(name string) (string, error) {
 		return "", fmt.Errorf("write %s: %w", path, err)
 	}
 	return path, errors.Join(probe.Close(), os.Remove(probe.Name()))
+}
+
+var operatorColumns = display.Columns[mesh.Operator]{
+	{Head: "OPERATOR", Cell: func(o mesh.Operator) string { return o.Name }},
+	{Head: "ACCESS", Cell: describeRights},
+	{Head: "UNTIL", Cell: func(o mesh.Operator) string { return o.Expires.Local().Format("2006-01-02 15:04") }},
 }

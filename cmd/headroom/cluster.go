@@ -48,38 +48,70 @@ for VMs they have. With --json the output also includes the VMs and the forecast
 	}
 }
 
+type overviewColumn = display.Column[api.Overview]
+
+var clusterColumns = slices.Concat(
+	display.Columns[display.Host]{display.HostNameColumn},
+	display.OfOverview(
+		display.GuestsColumn,
+		overviewColumn{Head: "DEMAND", Cell: func(o api.Overview) string { return display.DemandCell(&o) }},
+		display.PeakColumn,
+		overviewColumn{Head: "CORES", Cell: func(o api.Overview) string { return display.CoresCell(&o) }},
+		display.VCPUsPerCoreColumn,
+		overviewColumn{
+			Head: "MEMORY-USED",
+			Cell: func(o api.Overview) string { return display.UsedMemory(o.Hardware) },
+		},
+		display.AllocatedColumn,
+	),
+	display.Columns[display.Host]{{Head: "CONTENTION", Cell: describeHostContention}},
+	display.OfOverview(
+		overviewColumn{Head: "FREE-SLOTS", Cell: describeFreeSlots},
+		overviewColumn{Head: "MODE", Cell: func(o api.Overview) string { return o.Mode }},
+	),
+	display.Columns[display.Host]{{Head: "NOTE", Cell: describeHostNotes}},
+)
+
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
-	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "VCPUS/CORE", "MEMORY-USED", "ALLOCATED", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
 	hosts := display.DescribeHosts(&c, time.Now())
 	slices.SortStableFunc(hosts, func(a, b display.Host) int { return names.Compare(a.Name, b.Name) })
-	for _, h := range hosts {
-		o := h.Overview
-		if o == nil {
-			note := h.Problem
-			if h.IsAsleep() || !h.Concern.IsAlarm() {
-				note = h.Notes[0].String()
-			}
-			cli.WriteRow(w, h.Name, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent,
-				display.Absent, display.Absent, display.Absent, note)
-			continue
-		}
-		slots := display.Slots(o.Slots)
-		if limits := display.SlotLimits(o.Slots); limits != "" {
-			slots += " (limit: " + limits + ")"
-		}
-		contention := display.ContentionCell(o)
-		if h.IsLoadUnknown && o.Contention == nil {
-			contention = "unknown"
-		}
-		cli.WriteRow(w, h.Name, display.GuestCell(o.VMCount, o.ContainerCount),
-			display.DemandCell(o), display.OptionalCores(display.Peak(o)), display.CoresCell(o), display.VCPUsPerCore(o.Hardware),
-			display.UsedMemory(o.Hardware), display.AllocatedShare(o.MemoryUse),
-			contention, slots, o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
-	}
+	cli.WriteTable(w, clusterColumns.Tabulate(hosts, display.NoGaps))
+
 	if c.Pause.Version > 0 {
 		cli.WriteRow(w)
 		cli.WriteRow(w, pauseLine(c.Pause))
 	}
+}
+
+func describeHostContention(h display.Host) string {
+	switch {
+	case h.Overview == nil:
+		return display.Absent
+	case h.IsLoadUnknown && h.Overview.Contention == nil:
+		return "unknown"
+	}
+
+	return display.ContentionCell(h.Overview)
+}
+
+func describeFreeSlots(o api.Overview) string {
+	limits := display.SlotLimits(o.Slots)
+	if limits == "" {
+		return display.Slots(o.Slots)
+	}
+
+	return display.Slots(o.Slots) + " (limit: " + limits + ")"
+}
+
+func describeHostNotes(h display.Host) string {
+	switch {
+	case h.Overview != nil:
+		return display.OrAbsent(strings.Join(listHostNotes(h), "; "))
+	case h.IsAsleep() || !h.Concern.IsAlarm():
+		return h.Notes[0].String()
+	}
+
+	return h.Problem
 }
 
 // listHostNotes says what is special about a host that answered, except for contention, which has its column.

@@ -23,6 +23,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/cmd/headroom/cli"
 	"headroom/cmd/headroom/clitest"
+	"headroom/cmd/headroom/display"
 )
 
 func TestExitCodes(t *testing.T) {
@@ -177,8 +178,8 @@ func TestTables(t *testing.T) {
 web   running  2      4096         3000           -            0.50         0.12         0.60        0.90        holt    auto    paused-copy  -     -     rise
 db    paused   1      512          -              -            -            -            -           -           -       advise  paused-copy  -     -     not running: paused
 `
-	rows := [][]string{vmCells(&vms[0]), vmCells(&vms[1])}
-	if got := renderTable(func(w *tabwriter.Writer) { (&env{verbose: true}).writeColumns(w, vmColumns, rows) }); got != want {
+	table := vmColumns.Tabulate(vms, display.NoGaps)
+	if got := renderTable(func(w *tabwriter.Writer) { cli.WriteTable(w, table) }); got != want {
 		t.Errorf("vms:\n%s\nwant\n%s", got, want)
 	}
 	now := time.Now()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -79,25 +80,29 @@ func (c *decisionsCmd) listAll(ctx context.Context) error {
 	}
 	list = keepNewest(list, q.Limit, func(d hostDecision) time.Time { return d.LastAt })
 	return errors.Join(checkAllAnswered(results), c.printResult(list, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, append([]string{"HOST"}, decisionColumns...)...)
-		for _, d := range list {
-			cli.WriteRow(w, append([]string{d.Host}, listDecisionCells(d.Decision, c.findVMIDs())...)...)
-		}
+		findDecision := func(d hostDecision) *api.Decision { return &d.Decision }
+		columns := display.Columns[hostDecision]{{Head: "HOST", Cell: func(d hostDecision) string { return d.Host }}}
+		columns = append(columns, display.Embed(findDecision, listDecisionColumns(c.findVMIDs())...)...)
+		cli.WriteTable(w, columns.Tabulate(list, display.GapsInVerdict))
 	}))
 }
 
-var decisionColumns = []string{"TIME", "ID", "ACTION", "VM", "TO", "GAIN(core-s)", "COST(core-s)", "ROUNDS", "REASON"}
-
-func listDecisionCells(d api.Decision, ids display.VMIDs) []string {
-	return []string{display.Time(d.LastAt), d.ID, d.Action, display.OrAbsent(ids.Label(d.VM, d.VMName)), display.OrAbsent(d.To),
-		display.Optional(d.GainCS, "%.2f"), display.Optional(d.CostCS, "%.2f"), itoa(d.Repeats + 1), d.Reason}
+func listDecisionColumns(ids display.VMIDs) display.Columns[api.Decision] {
+	return display.Columns[api.Decision]{
+		{Head: "TIME", Cell: func(d api.Decision) string { return display.Time(d.LastAt) }},
+		{Head: "ID", Cell: func(d api.Decision) string { return d.ID }},
+		{Head: "ACTION", Cell: func(d api.Decision) string { return d.Action }},
+		{Head: "VM", Cell: func(d api.Decision) string { return display.OrAbsent(ids.Label(d.VM, d.VMName)) }},
+		{Head: "TO", Cell: func(d api.Decision) string { return display.OrAbsent(d.To) }},
+		{Head: "GAIN(core-s)", Cell: func(d api.Decision) string { return display.Optional(d.GainCS, "%.2f") }},
+		{Head: "COST(core-s)", Cell: func(d api.Decision) string { return display.Optional(d.CostCS, "%.2f") }},
+		{Head: "ROUNDS", Cell: func(d api.Decision) string { return itoa(d.Repeats + 1) }},
+		{Head: "REASON", Cell: func(d api.Decision) string { return d.Reason }},
+	}
 }
 
 func decisionsTable(w *tabwriter.Writer, list []api.Decision, ids display.VMIDs) {
-	cli.WriteRow(w, decisionColumns...)
-	for _, d := range list {
-		cli.WriteRow(w, listDecisionCells(d, ids)...)
-	}
+	cli.WriteTable(w, listDecisionColumns(ids).Tabulate(list, display.NoGaps))
 }
 
 func decisionTable(w *tabwriter.Writer, d api.Decision) {
@@ -128,15 +133,25 @@ func decisionTable(w *tabwriter.Writer, d api.Decision) {
 	consideredTable(w, d.Considered)
 }
 
+var consideredColumns = display.Columns[api.Considered]{
+	{Head: "VM", Cell: func(o api.Considered) string { return display.OrAbsent(o.VM) }},
+	{Head: "HOST", Cell: func(o api.Considered) string { return display.OrAbsent(o.Host) }},
+	{Head: "CHOSEN", Cell: func(o api.Considered) string { return yesNo(o.Chosen) }},
+	{Head: "GAIN(core-s)", Cell: func(o api.Considered) string { return display.Optional(o.GainCS, "%.3f") }},
+	{Head: "COST(core-s)", Cell: func(o api.Considered) string { return display.Optional(o.CostCS, "%.3f") }},
+	{Head: "REASON", Cell: func(o api.Considered) string { return o.Reason }},
+}
+
 // consideredTable lists the VMs and hosts that a decision compared. The terms of
 // a cost are on the lines below it.
 func consideredTable(w *tabwriter.Writer, list []api.Considered) {
-	cli.WriteRow(w, "VM", "HOST", "CHOSEN", "GAIN(core-s)", "COST(core-s)", "REASON")
-	for _, o := range list {
-		cli.WriteRow(w, display.OrAbsent(o.VM), display.OrAbsent(o.Host), yesNo(o.Chosen), display.Optional(o.GainCS, "%.3f"),
-			display.Optional(o.CostCS, "%.3f"), o.Reason)
-		for _, t := range o.Terms {
-			cli.WriteRow(w, "", "", "", "", fmt.Sprintf("%.3f", t.CoreSeconds), t.Name+" "+t.Detail)
+	t := consideredColumns.Tabulate(list, display.NoGaps)
+
+	for i, o := range slices.Backward(list) {
+		for _, term := range slices.Backward(o.Terms) {
+			t.ContinueRow(i, fmt.Sprintf("%.3f", term.CoreSeconds), term.Name+" "+term.Detail)
 		}
 	}
+
+	cli.WriteTable(w, t)
 }

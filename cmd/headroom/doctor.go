@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"headroom/agent/libvirt"
 	"headroom/agent/platform"
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 	"headroom/cmd/headroom/doctor"
 )
 
@@ -93,12 +95,20 @@ func (c *doctorCmd) checkVM(ctx context.Context, vm string) error {
 	return nil
 }
 
+var checkColumns = display.Columns[platform.Finding]{
+	{Head: "CHECK", Cell: func(f platform.Finding) string { return f.Check }},
+	{Head: "RESULT", Cell: func(f platform.Finding) string { return string(f.Grade) }},
+	{Head: "DETAILS", Cell: func(f platform.Finding) string { return f.What }},
+}
+
 func findingsTable(w *tabwriter.Writer, findings []platform.Finding) {
-	cli.WriteRow(w, "CHECK", "RESULT", "DETAILS")
-	for _, f := range findings {
-		cli.WriteRow(w, f.Check, string(f.Grade), f.What)
+	t := checkColumns.Tabulate(findings, display.NoGaps)
+
+	for i, f := range slices.Backward(findings) {
 		if f.Fix != "" {
-			cli.WriteRow(w, "", "", "-> "+f.Fix)
+			t.ContinueRow(i, "-> "+f.Fix)
 		}
 	}
+
+	cli.WriteTable(w, t)
 }

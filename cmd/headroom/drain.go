@@ -13,6 +13,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/actions"
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 	"headroom/cmd/headroom/rolling"
 )
 
@@ -243,7 +244,7 @@ func drainLine(d api.Drain, host targetHost) string {
 		return describePlannedDrain(d, host)
 	}
 	if !d.Known {
-		return joinNotes("the list of VMs is not known yet", d.Note)
+		return display.JoinNotes("the list of VMs is not known yet", d.Note)
 	}
 	text := fmt.Sprintf("VMs still here: %d, migrating: %d", d.VMs+d.OfflineGuests, d.Outgoing)
 	if d.Due != nil && time.Now().After(*d.Due) && !d.Done() {
@@ -256,7 +257,7 @@ func drainLine(d api.Drain, host targetHost) string {
 	if d.AwaitedHosts != "" {
 		text += "; waiting for " + d.AwaitedHosts + " to wake, for the quorum"
 	}
-	return joinNotes(text, d.Note)
+	return display.JoinNotes(text, d.Note)
 }
 
 func describePlannedDrain(d api.Drain, host targetHost) string {

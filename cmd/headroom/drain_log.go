@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 )
 
 // recentMigrations is more than a drain starts between two polls.
@@ -79,7 +80,7 @@ func (l *drainLog) noteState(m *api.Migration) (state string, isNew bool) {
 	case m.Role != "source" || m.To == "":
 		return "", false
 	case hasSucceeded(m):
-		state = joinNotes("migrated", m.BackupLoss)
+		state = display.JoinNotes("migrated", m.BackupLoss)
 	case m.Ended != nil:
 		state = migrationState(*m) + ": " + m.Reason
 	default:

@@ -88,9 +88,9 @@ func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 	cli.WriteRow(w, "VM:", f.Name)
 	cli.WriteRow(w, "CPU demand:", describeForecast(f.CPU))
 	resourceRows(w, f.Memory, f.Disk, f.Network)
-	var steps [][]string
+	var steps []quantileRow
 	for i, q := range f.CPU.Steps {
-		steps = append(steps, quantileRow(display.Seconds(f.CPU.StepS*float64(i+1)), q))
+		steps = append(steps, quantileRow{display.Seconds(f.CPU.StepS * float64(i+1)), q})
 	}
 	stepRows(w, f.CPU, "AHEAD", steps)
 	cli.WriteRow(w)
@@ -102,28 +102,43 @@ func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 	resourceRows(w, f.Far.Memory, f.Far.Disk, f.Far.Network)
 	steps = nil
 	for _, s := range joinSteps(f.Far.CPU, f.Far.From.Local()) {
-		steps = append(steps, quantileRow(s.begin.Format("Mon 15:04"), s.quantiles))
+		steps = append(steps, quantileRow{s.begin.Format("Mon 15:04"), s.quantiles})
 	}
 	stepRows(w, f.Far.CPU, "FROM", steps)
 }
 
 // stepRows shows the steps, the peak and the methods of a forecast, if it is ready. first
 // heads the column that says when a step is.
-func stepRows(w *tabwriter.Writer, f api.Forecast, first string, steps [][]string) {
+func stepRows(w *tabwriter.Writer, f api.Forecast, first string, steps []quantileRow) {
 	if !f.Ready {
 		return
 	}
-	cli.WriteRow(w)
-	quantileHead(w, first, f)
-	for _, s := range steps {
-		cli.WriteRow(w, s...)
+
+	columns := display.Columns[quantileRow]{{Head: first, Cell: func(r quantileRow) string { return r.label }}}
+	for i, level := range f.Levels {
+		columns = append(columns, display.Column[quantileRow]{
+			Head: fmt.Sprintf("P%.0f(%s)", level*100, f.Unit),
+			Cell: func(r quantileRow) string { return r.formatQuantile(i) },
+		})
 	}
-	cli.WriteRow(w, quantileRow("peak", f.Peak)...)
+
+	cli.WriteRow(w)
+	cli.WriteTable(w, columns.Tabulate(append(steps, quantileRow{"peak", f.Peak}), display.NoGaps))
 	memberRows(w, f)
 }
 
-func quantileRow(label string, q []float64) []string {
-	return append([]string{label}, formatQuantiles(q)...)
+// quantileRow is a step or the peak of a forecast.
+type quantileRow struct {
+	label     string
+	quantiles []float64
+}
+
+func (r quantileRow) formatQuantile(level int) string {
+	if level >= len(r.quantiles) {
+		return display.Absent
+	}
+
+	return units.FormatCores(r.quantiles[level])
 }
 
 func describeForecast(f api.Forecast) string {
@@ -134,30 +149,32 @@ func describeForecast(f api.Forecast) string {
 		f.Method, display.Optional(f.Skill, "%.2f"), display.Optional(f.Coverage, "%.2f"), f.Observed, f.Missing)
 }
 
-func quantileHead(w *tabwriter.Writer, first string, f api.Forecast) {
-	head := []string{first}
-	for _, l := range f.Levels {
-		head = append(head, fmt.Sprintf("P%.0f(%s)", l*100, f.Unit))
-	}
-	cli.WriteRow(w, head...)
-}
-
 func memberRows(w *tabwriter.Writer, f api.Forecast) {
-	cli.WriteRow(w)
-	cli.WriteRow(w, "METHOD", "LOSS", "WEIGHT", "STATE")
-	for _, m := range f.Members {
+	describeState := func(m api.ForecasterMember) string {
+		if slices.Contains(strings.Split(f.Method, "+"), m.Name) {
+			return "used"
+		}
+
 		state := "on"
 		if m.Off {
 			state = "off"
 		}
+
 		if m.Why != "" {
 			state += ": " + m.Why
 		}
-		if slices.Contains(strings.Split(f.Method, "+"), m.Name) {
-			state = "used"
-		}
-		cli.WriteRow(w, m.Name, display.Optional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
+
+		return state
 	}
+	columns := display.Columns[api.ForecasterMember]{
+		{Head: "METHOD", Cell: func(m api.ForecasterMember) string { return m.Name }},
+		{Head: "LOSS", Cell: func(m api.ForecasterMember) string { return display.Optional(m.Loss, "%.4f") }},
+		{Head: "WEIGHT", Cell: func(m api.ForecasterMember) string { return fmt.Sprintf("%.2f", m.Weight) }},
+		{Head: "STATE", Cell: describeState},
+	}
+
+	cli.WriteRow(w)
+	cli.WriteTable(w, columns.Tabulate(f.Members, display.NoGaps))
 }
 
 // joinedSteps are steps that are nearly alike, with the highest of each quantile.
@@ -221,12 +238,4 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 				p[0]*s.scale, p[2]*s.scale, s.unit, s.forecast.Method, display.Optional(s.forecast.Skill, "%.2f")))
 		}
 	}
-}
-
-func formatQuantiles(q []float64) []string {
-	out := make([]string, len(q))
-	for i, v := range q {
-		out[i] = units.FormatCores(v)
-	}
-	return out
 }

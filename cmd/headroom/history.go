@@ -116,8 +116,7 @@ func (c *historyCmd) listConsumers(ctx context.Context) error {
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
 		cli.WriteRow(w, "Means of "+display.Guests(len(list.VMs), len(list.Containers))+", "+display.Period(list.From, list.To))
-		c.writeGuestTables(w, display.TabulateConsumers(guests))
-		writeLines(w, display.DescribeMissing(list.Missing))
+		c.writeGuestTables(w, display.TabulateConsumers(guests, display.DescribeMissing(list.Missing)))
 	})
 }
 
@@ -152,9 +151,14 @@ func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
 		cli.WriteRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, units.FormatSize(t.MemoryMiB),
 			display.Period(t.From, t.To), display.Seconds(t.StepS)))
 		writeTimeline(w, &t)
-		c.writeGuestTables(w, display.TabulateMigrations(t.Migrations))
-		writeLines(w, display.DescribeMissing(t.Missing))
+		c.writeGuestTables(w, display.TabulateMigrations(t.Migrations, display.DescribeMissing(t.Missing)))
 	})
+}
+
+// timelineRow is a step of a timeline.
+type timelineRow struct {
+	api.Segment
+	index int
 }
 
 func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
@@ -162,35 +166,49 @@ func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
 		cli.WriteRow(w, "No data is stored for this period.")
 		return
 	}
+
 	t = display.WithoutEmptyLosses(t)
-	head := []string{"TIME", "HOST"}
-	for _, s := range t.Series {
-		head = append(head, display.StyleIn(t, s.Metric).Column)
-		if s.Metric == api.MetricCPUWait {
-			head = append(head, "PEAK-WAIT")
-		}
-	}
-	cli.WriteRow(w, head...)
+
+	var rows []timelineRow
 	for i, step := range display.ListSteps(t) {
-		cells := []string{display.Minute(step.From), display.NameOrigin(step)}
-		if t.StepS < time.Minute.Seconds() {
-			cells[0] = step.From.Local().Format(time.DateTime)
-		}
-		for _, s := range t.Series {
-			cells = append(cells, display.IfKnown(api.KnownOrNil(s.Mean.At(i)), display.StyleIn(t, s.Metric).Format))
-			if s.Metric == api.MetricCPUWait {
-				cells = append(cells, display.OptionalCores(api.KnownOrNil(s.Peak.At(i))))
-			}
-		}
-		cli.WriteRow(w, cells...)
+		rows = append(rows, timelineRow{step, i})
 	}
+
+	cli.WriteTable(w, listTimelineColumns(t).Tabulate(rows, display.GapsInVerdict))
+}
+
+func listTimelineColumns(t *api.Timeline) display.Columns[timelineRow] {
+	formatTime := display.Minute
+	if t.StepS < time.Minute.Seconds() {
+		formatTime = func(at time.Time) string { return at.Local().Format(time.DateTime) }
+	}
+
+	columns := display.Columns[timelineRow]{
+		{Head: "TIME", Cell: func(r timelineRow) string { return formatTime(r.From) }},
+		{Head: "HOST", Cell: func(r timelineRow) string { return display.NameOrigin(r.Segment) }},
+	}
+
+	for _, s := range t.Series {
+		style := display.StyleIn(t, s.Metric)
+		columns = append(columns, display.Column[timelineRow]{
+			Head: style.Column,
+			Cell: func(r timelineRow) string { return display.IfKnown(api.KnownOrNil(s.Mean.At(r.index)), style.Format) },
+		})
+
+		if s.Metric == api.MetricCPUWait {
+			columns = append(columns, display.Column[timelineRow]{
+				Head: "PEAK-WAIT",
+				Cell: func(r timelineRow) string { return display.OptionalCores(api.KnownOrNil(s.Peak.At(r.index))) },
+			})
+		}
+	}
+
+	return columns
 }
 
 // printCSV writes the records, and names missing hosts on the error stream.
 func (e *env) printCSV(records [][]string, missing []api.SilentHost) error {
-	for _, sentence := range display.DescribeMissing(missing) {
-		cli.WriteRow(e.errOut, sentence)
-	}
+	cli.WriteGaps(e.errOut, display.DescribeMissing(missing))
 	if err := csv.NewWriter(e.out).WriteAll(records); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}

@@ -34,10 +34,7 @@ the same VM when it comes back. headroom deletes it only on your command: with "
 				return err
 			}
 			return c.printResult(list, func(w *tabwriter.Writer) {
-				cli.WriteRow(w, "IMAGE", "VM", "DISK", "STATE", "PEER", "SIZE(GiB)", "SINCE")
-				for _, i := range list {
-					cli.WriteRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), display.Time(i.At))
-				}
+				cli.WriteTable(w, imageColumns.Tabulate(list, display.NoGaps))
 				for _, image := range list {
 					if image.KeptBecause != "" {
 						cli.WriteRow(w, describeKeptImage(image))
@@ -134,4 +131,14 @@ func removeImages(ctx context.Context, list []api.Image, remove func(context.Con
 		list = failed
 	}
 	return removed, kept
+}
+
+var imageColumns = display.Columns[api.Image]{
+	{Head: "IMAGE", Cell: func(i api.Image) string { return i.Path }},
+	{Head: "VM", Cell: func(i api.Image) string { return i.VMName }},
+	{Head: "DISK", Cell: func(i api.Image) string { return i.Disk }},
+	{Head: "STATE", Cell: func(i api.Image) string { return i.State }},
+	{Head: "PEER", Cell: func(i api.Image) string { return i.Peer }},
+	{Head: "SIZE(GiB)", Cell: func(i api.Image) string { return fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)) }},
+	{Head: "SINCE", Cell: func(i api.Image) string { return display.Time(i.At) }},
 }

@@ -56,15 +56,15 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 		cli.WriteRow(w, "A drain does not move these guests:")
 		writeNotes(w, lines)
 	}
-	writeUnreachable(w, p.Silent)
+	cli.WriteGaps(w, describeUnreachable(p.Silent))
 	writeTerraformAdvice(w, p.Terraform)
 }
 
 // writeDrainMigrations returns how many VMs would leave; 0 if that is unknown.
 func writeDrainMigrations(w io.Writer, p *api.DrainPlan, ids display.VMIDs) (leaving int) {
-	cli.WriteRow(w, "VM", "TO", "COPY", "NOTE")
+	cli.WriteTable(w, ids.LabelTable(display.DrainColumns.Tabulate(p.Moves, display.GapsInVerdict)).InCapitals())
+
 	for _, m := range p.Moves {
-		cli.WriteRow(w, ids.Label(m.VM, m.Name), display.OrAbsent(m.To), display.OptionalSeconds(m.CopyS), display.OrAbsent(joinNotes(m.Reason, m.Note)))
 		if m.To != "" {
 			leaving++
 		}
@@ -121,7 +121,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 			if vm.State != api.ReturnWaits && vm.State != api.ReturnMoves {
 				continue
 			}
-			log.writeOnce(joinNotes(vm.Name+" "+string(vm.State), vm.Reason))
+			log.writeOnce(display.JoinNotes(vm.Name+" "+string(vm.State), vm.Reason))
 			break
 		}
 		return !r.Running, err
@@ -145,11 +145,8 @@ func (c *undrainCmd) writeReturn(w io.Writer, vms []api.ReturningVM) {
 		return
 	}
 
-	cli.WriteRow(w, "VM", "FROM", "STATE", "WHY")
-	ids := c.findVMIDs()
-	for _, vm := range vms {
-		cli.WriteRow(w, ids.Label(vm.VM, vm.Name), vm.Host, string(vm.State), display.OrAbsent(vm.Reason))
-	}
+	table := display.ReturnColumns.Tabulate(vms, display.NoGaps)
+	cli.WriteTable(w, c.findVMIDs().LabelTable(table).InCapitals())
 }
 
 // requireReturns fails if a guest that was asked for is still away. A script that reads the JSON migrates the advised

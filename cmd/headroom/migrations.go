@@ -73,21 +73,28 @@ func (c *migrationsCmd) listAll(ctx context.Context) error {
 	return errors.Join(checkAllAnswered(results), c.printResult(list, func(w *tabwriter.Writer) { c.writeTable(w, list) }))
 }
 
-var migrationColumns = columns{
-	all:     []string{"STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "DOWNTIME(ms)", "LEAD(s)", "CAUSE", "REASON"},
-	details: []string{"ROLE", "ATTEMPT", "LEAD(s)", "CAUSE"},
-}
-
 func (c *migrationsCmd) writeTable(w *tabwriter.Writer, list []api.Migration) {
-	var rows [][]string
 	ids := c.findVMIDs()
-	for _, m := range list {
-		rows = append(rows, []string{display.Time(m.Started), ids.Label(m.VM, cmp.Or(m.VMName, m.VM)), m.From, m.To, m.Role,
-			itoa(int(m.Attempt)), migrationState(m),
-			display.Optional(m.CopyS, "%.2f"), display.Optional(m.BlackoutMS, "%.0f"), display.Optional(m.LeadS, "%.1f"), describeCause(m),
-			display.OrAbsent(c.describeReason(&m))})
+	columns := display.Columns[api.Migration]{
+		{Head: "STARTED", Cell: func(m api.Migration) string { return display.Time(m.Started) }},
+		{Head: "VM", Cell: func(m api.Migration) string { return ids.Label(m.VM, cmp.Or(m.VMName, m.VM)) }},
+		{Head: "FROM", Cell: func(m api.Migration) string { return m.From }},
+		{Head: "TO", Cell: func(m api.Migration) string { return m.To }},
+		{Head: "ROLE", Cell: func(m api.Migration) string { return m.Role }, IsDetail: true},
+		{Head: "ATTEMPT", Cell: func(m api.Migration) string { return itoa(int(m.Attempt)) }, IsDetail: true},
+		{Head: "STATE", Cell: migrationState},
+		{Head: "COPY(s)", Cell: func(m api.Migration) string { return display.Optional(m.CopyS, "%.2f") }},
+		{Head: "DOWNTIME(ms)", Cell: func(m api.Migration) string { return display.Optional(m.BlackoutMS, "%.0f") }},
+		{
+			Head:     "LEAD(s)",
+			Cell:     func(m api.Migration) string { return display.Optional(m.LeadS, "%.1f") },
+			IsDetail: true,
+		},
+		{Head: "CAUSE", Cell: describeCause, IsDetail: true},
+		{Head: "REASON", Cell: func(m api.Migration) string { return display.OrAbsent(c.describeReason(&m)) }},
 	}
-	c.writeColumns(w, migrationColumns, rows)
+
+	cli.WriteTable(w, columns.Select(c.verbose).Tabulate(list, display.GapsInVerdict))
 }
 
 // describeReason says why a VM migrated, or why its migration failed or waits.
@@ -97,7 +104,7 @@ func (c *migrationsCmd) describeReason(m *api.Migration) string {
 	case m.Ended != nil && !hasSucceeded(m):
 		return m.Reason
 	case m.Ended == nil || c.verbose:
-		return joinNotes(why, m.Reason)
+		return display.JoinNotes(why, m.Reason)
 	case m.Role != "source":
 		return cmp.Or(why, "recorded on "+m.From)
 	}

@@ -89,14 +89,7 @@ func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
 }
 
 func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
-	cli.WriteRow(w, "HOST", "MODE", "CONFIGURED", "LOCKED")
-	for _, r := range results {
-		if m := r.Result; m != nil {
-			cli.WriteRow(w, r.Host, m.Mode, m.Configured, yesNo(m.IsLocked))
-		} else {
-			cli.WriteRow(w, r.Host, display.Absent, display.Absent, display.Absent)
-		}
-	}
+	cli.WriteTable(w, listHostColumns(modeColumns).Tabulate(results, display.NoGaps))
 
 	var notices []*api.TerraformNotice
 	for _, r := range results {
@@ -128,4 +121,10 @@ func writeTerraformAdvice(w io.Writer, notices ...*api.TerraformNotice) {
 	if advice := api.AdviseOnTerraform(notices...); advice != "" {
 		cli.WriteRow(w, advice)
 	}
+}
+
+var modeColumns = display.Columns[api.Mode]{
+	{Head: "MODE", Cell: func(m api.Mode) string { return m.Mode }},
+	{Head: "CONFIGURED", Cell: func(m api.Mode) string { return m.Configured }},
+	{Head: "LOCKED", Cell: func(m api.Mode) string { return yesNo(m.IsLocked) }},
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/cli"
 	"headroom/cmd/headroom/display"
 	"headroom/internal/units"
@@ -30,14 +31,23 @@ whether it could take a VM. It is not binding.`,
 				return err
 			}
 			return c.printResult(offers, func(w *tabwriter.Writer) {
-				cli.WriteRow(w, "TIME", "DIRECTION", "PEER", "VM", "ACCEPTED", "FREE(cores)", "FREE(MiB)", "GAIN(core-s)", "COST(core-s)", "REASON")
-				for _, o := range offers {
-					cli.WriteRow(w, display.Time(o.At), o.Direction, o.Peer, o.VM, yesNo(o.Accepts), units.FormatCores(o.FreeCores), display.MiB(o.FreeMiB),
-						display.Optional(o.GainCS, "%.2f"), display.Optional(o.CostCS, "%.2f"), display.OrAbsent(o.Reason))
-				}
+				cli.WriteTable(w, offerColumns.Tabulate(offers, display.NoGaps))
 			})
 		},
 	}
 	c.list.addTo(cmd)
 	return cmd
+}
+
+var offerColumns = display.Columns[api.Offer]{
+	{Head: "TIME", Cell: func(o api.Offer) string { return display.Time(o.At) }},
+	{Head: "DIRECTION", Cell: func(o api.Offer) string { return o.Direction }},
+	{Head: "PEER", Cell: func(o api.Offer) string { return o.Peer }},
+	{Head: "VM", Cell: func(o api.Offer) string { return o.VM }},
+	{Head: "ACCEPTED", Cell: func(o api.Offer) string { return yesNo(o.Accepts) }},
+	{Head: "FREE(cores)", Cell: func(o api.Offer) string { return units.FormatCores(o.FreeCores) }},
+	{Head: "FREE(MiB)", Cell: func(o api.Offer) string { return display.MiB(o.FreeMiB) }},
+	{Head: "GAIN(core-s)", Cell: func(o api.Offer) string { return display.Optional(o.GainCS, "%.2f") }},
+	{Head: "COST(core-s)", Cell: func(o api.Offer) string { return display.Optional(o.CostCS, "%.2f") }},
+	{Head: "REASON", Cell: func(o api.Offer) string { return display.OrAbsent(o.Reason) }},
 }

@@ -89,13 +89,17 @@ func operatorName() string {
 	return fmt.Sprintf("uid %d", os.Getuid())
 }
 
+var orphanColumns = display.Columns[api.Orphan]{
+	{Head: "VM", Cell: func(o api.Orphan) string { return cmp.Or(o.Name, o.VM) }},
+	{Head: "ROLE", Cell: func(o api.Orphan) string { return o.Role }},
+	{Head: "PEER", Cell: func(o api.Orphan) string { return o.Peer }},
+	{Head: "ATTEMPT", Cell: func(o api.Orphan) string { return fmt.Sprint(o.Attempt) }},
+	{Head: "STATE", Cell: func(o api.Orphan) string { return o.State }},
+	{Head: "VM-STATE", Cell: func(o api.Orphan) string { return display.OrAbsent(o.LocalState) }},
+	{Head: "WAITING", Cell: func(o api.Orphan) string { return display.Seconds(o.WaitsS) }},
+	{Head: "ADVICE", Cell: func(o api.Orphan) string { return o.Advice }},
+}
+
 func orphansTable(w *tabwriter.Writer, list []api.Orphan) {
-	cli.WriteRow(w, "VM", "ROLE", "PEER", "ATTEMPT", "STATE", "VM-STATE", "WAITING", "ADVICE")
-	for _, o := range list {
-		name := o.Name
-		if name == "" {
-			name = o.VM
-		}
-		cli.WriteRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, display.OrAbsent(o.LocalState), display.Seconds(o.WaitsS), o.Advice)
-	}
+	cli.WriteTable(w, orphanColumns.Tabulate(list, display.NoGaps))
 }

@@ -219,7 +219,7 @@ func readDomainXML(file string, in io.Reader) (string, error) {
 var plainHost = regexp.MustCompile(`^\w[\w.-]*$`)
 
 func (c *placeCmd) printHosts(p *api.Placements) error {
-	writeUnreachable(c.errOut, p.Silent)
+	cli.WriteGaps(c.errOut, describeUnreachable(p.Silent))
 	writeNotes(c.errOut, p.Notes)
 
 	var lines string
@@ -268,7 +268,7 @@ func writePlacements(w io.Writer, p *api.Placements) {
 	}
 	cli.WriteRow(w, size)
 	writeNotes(w, p.Notes)
-	writeUnreachable(w, p.Silent)
+	cli.WriteGaps(w, describeUnreachable(p.Silent))
 }
 
 func writeNotes(w io.Writer, notes []string) {
@@ -277,8 +277,10 @@ func writeNotes(w io.Writer, notes []string) {
 	}
 }
 
-func writeUnreachable(w io.Writer, unreachable []api.SilentHost) {
+func describeUnreachable(unreachable []api.SilentHost) (gaps display.Gaps) {
 	for _, h := range unreachable {
-		cli.WriteRow(w, "No data from "+h.Host+": "+h.Problem+".")
+		gaps = append(gaps, "No data from "+h.Host+": "+h.Problem+".")
 	}
+
+	return gaps
 }

@@ -133,18 +133,21 @@ func (c *reserveCmd) listReservations(ctx context.Context) error {
 	}
 	return c.printResult(all, func(w *tabwriter.Writer) {
 		writeReservations(w, all.Items...)
-		writeUnreachable(w, all.Silent)
+		cli.WriteGaps(w, describeUnreachable(all.Silent))
 	})
 }
 
+var reservationColumns = display.Columns[api.Reservation]{
+	{Head: "NAME", Cell: func(r api.Reservation) string { return r.Name }},
+	{Head: "HOST", Cell: func(r api.Reservation) string { return r.Host }},
+	{Head: "FOR", Cell: func(r api.Reservation) string { return r.Purpose() }},
+	{Head: "CORES", Cell: func(r api.Reservation) string { return units.FormatCores(r.Cores) }},
+	{Head: "MEMORY(MiB)", Cell: func(r api.Reservation) string { return display.MiB(r.MemoryMiB) }},
+	{Head: "FROM", Cell: func(r api.Reservation) string { return display.Time(r.From) }},
+	{Head: "UNTIL", Cell: func(r api.Reservation) string { return display.Time(r.Until) }},
+	{Head: "NOTE", Cell: func(r api.Reservation) string { return display.OrAbsent(display.JoinNotes(r.Problem, r.Reason)) }},
+}
+
 func writeReservations(w io.Writer, list ...api.Reservation) {
-	if len(list) == 0 {
-		cli.WriteRow(w, "Nothing is reserved.")
-		return
-	}
-	cli.WriteRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
-	for _, r := range list {
-		cli.WriteRow(w, r.Name, r.Host, r.Purpose(), units.FormatCores(r.Cores), display.MiB(r.MemoryMiB),
-			display.Time(r.From), display.Time(r.Until), display.OrAbsent(joinNotes(r.Problem, r.Reason)))
-	}
+	writeTableOr(w, reservationColumns.Tabulate(list, display.GapsInVerdict), "Nothing is reserved.")
 }

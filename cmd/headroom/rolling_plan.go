@@ -15,39 +15,49 @@ import (
 const unmarkedGuestsWarning = "Warning: a guest that Terraform or Ansible manages without a sign stays away too, " +
 	"and their next run can recreate it. Mark such guests first: " + api.Guide
 
+var stayingHostColumns = display.Columns[rolling.HostPlan]{
+	{Head: "HOST", Cell: func(h rolling.HostPlan) string { return h.Name }},
+	{Head: "TAKES", Cell: func(h rolling.HostPlan) string { return display.RoughDuration(h.TakesS) }},
+	{Head: "STAY AWAY", Cell: func(h rolling.HostPlan) string { return display.OrAbsent(listStayingGuests(h)) }},
+	{Head: "NOTE", Cell: func(h rolling.HostPlan) string { return display.OrAbsent(h.Note) }},
+}
+
+func listStayingGuests(h rolling.HostPlan) string {
+	var staying []string
+
+	for _, m := range h.Migrations {
+		if m.To != "" && m.MayStay {
+			staying = append(staying, m.Name)
+		}
+	}
+
+	return strings.Join(staying, ", ")
+}
+
 // writeHostsWithoutReturns shows no destinations, because these depend on which hosts are updated by then.
 func writeHostsWithoutReturns(w io.Writer, plan *rolling.Plan) {
-	var returns []string
+	cli.WriteTable(w, stayingHostColumns.Tabulate(plan.Hosts, display.NoGaps))
+	cli.WriteRow(w)
 
 	hasStayingGuests := false
 
-	cli.WriteRow(w, "HOST", "TAKES", "STAY AWAY", "NOTE")
 	for _, h := range plan.Hosts {
-		var staying []string
 		for _, m := range h.Migrations {
 			switch {
 			case m.To == "":
 			case m.MayStay:
-				staying = append(staying, m.Name)
+				hasStayingGuests = true
 			case m.WhyReturns == "":
-				returns = append(returns, fmt.Sprintf("%s returns to %s, whose agent is too old.", m.Name, h.Name))
+				cli.WriteRow(w, fmt.Sprintf("%s returns to %s, whose agent is too old.", m.Name, h.Name))
 			default:
-				returns = append(returns, fmt.Sprintf("%s returns to %s: %s.", m.Name, h.Name, m.WhyReturns))
+				cli.WriteRow(w, fmt.Sprintf("%s returns to %s: %s.", m.Name, h.Name, m.WhyReturns))
 			}
 		}
-
-		hasStayingGuests = hasStayingGuests || len(staying) > 0
-		names := display.OrAbsent(strings.Join(staying, ", "))
-		cli.WriteRow(w, h.Name, display.RoughDuration(h.TakesS), names, display.OrAbsent(h.Note))
-	}
-
-	cli.WriteRow(w)
-	for _, line := range returns {
-		cli.WriteRow(w, line)
 	}
 
 	cli.WriteRow(w, "With --no-return: "+describeEffort(plan.Comparison.WithoutReturns))
 	cli.WriteRow(w, "With all returns: "+describeEffort(plan.Comparison.WithReturns))
+
 	if hasStayingGuests {
 		cli.WriteRow(w, unmarkedGuestsWarning)
 	}

@@ -126,25 +126,32 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 	}
 
 	return c.printResult(out, func(w *tabwriter.Writer) {
-		if len(rows) == 0 {
-			cli.WriteRow(w, "There are no rules. `headroom rules add --help` shows how to add one.")
-		} else {
-			cli.WriteRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
-		}
-		ids := c.findVMIDs()
-		for _, r := range display.JoinAlternatives(rows) {
-			rule := display.Absent
-			if r.Rule != nil {
-				rule = r.Rule.String()
-			}
-			if r.Origin != "" {
-				rule += " (" + r.Origin + ")"
-			}
-			cli.WriteRow(w, ids.Label(r.VM, r.VMName), r.Host, rule, r.State, display.OrAbsent(r.Note))
-		}
+		var gaps display.Gaps
 		for _, why := range report.Silent {
-			cli.WriteRow(w, "Not listed: "+why)
+			gaps = append(gaps, "Not listed: "+why)
 		}
+
+		table := listRuleColumns(c.findVMIDs()).Tabulate(display.JoinAlternatives(rows), gaps)
+		writeTableOr(w, table, "There are no rules. `headroom rules add --help` shows how to add one.")
 		out.writeBreaches(w)
 	})
+}
+
+func listRuleColumns(ids display.VMIDs) display.Columns[display.Line] {
+	return display.Columns[display.Line]{
+		{Head: "VM", Cell: func(r display.Line) string { return ids.Label(r.VM, r.VMName) }},
+		{Head: "HOST", Cell: func(r display.Line) string { return r.Host }},
+		{Head: "RULE", Cell: describeRuleWithOrigin},
+		{Head: "STATE", Cell: func(r display.Line) string { return r.State }},
+		{Head: "NOTE", Cell: func(r display.Line) string { return display.OrAbsent(r.Note) }},
+	}
+}
+
+func describeRuleWithOrigin(r display.Line) string {
+	rule := display.IfKnown(r.Rule, api.Rule.String)
+	if r.Origin != "" {
+		rule += " (" + r.Origin + ")"
+	}
+
+	return rule
 }

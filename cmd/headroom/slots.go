@@ -36,12 +36,7 @@ The sizes are configured in slots.classes.`,
 				return err
 			}
 			return c.printResult(slots, func(w *tabwriter.Writer) {
-				cli.WriteRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "WORST-CASE")
-				for _, s := range slots {
-					careful := cmp.Or(s.Careful, &s.Free)
-					cli.WriteRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), display.MiB(s.MemoryMiB), itoa(s.Free),
-						fmt.Sprintf("%.2f", s.Probability), display.Time(s.Until), display.OrAbsent(s.Why), itoa(*careful))
-				}
+				cli.WriteTable(w, slotColumns.Tabulate(slots, display.NoGaps))
 				if slices.ContainsFunc(slots, func(s api.Slot) bool { return s.Free == 0 && s.Why != "memory" }) {
 					cli.WriteRow(w, "\nA free slot means that, with that probability, one more VM never overloads the host. `headroom place` is less "+
 						"strict:\nit recommends the best host with enough memory, even without a free slot, and warns if it would be overloaded.")
@@ -49,4 +44,15 @@ The sizes are configured in slots.classes.`,
 			})
 		},
 	}
+}
+
+var slotColumns = display.Columns[api.Slot]{
+	{Head: "CLASS", Cell: func(s api.Slot) string { return s.Class }},
+	{Head: "VCPUS", Cell: func(s api.Slot) string { return fmt.Sprintf("%g", s.VCPU) }},
+	{Head: "MEMORY(MiB)", Cell: func(s api.Slot) string { return display.MiB(s.MemoryMiB) }},
+	{Head: "FREE", Cell: func(s api.Slot) string { return itoa(s.Free) }},
+	{Head: "PROBABILITY", Cell: func(s api.Slot) string { return fmt.Sprintf("%.2f", s.Probability) }},
+	{Head: "UNTIL", Cell: func(s api.Slot) string { return display.Time(s.Until) }},
+	{Head: "LIMITED-BY", Cell: func(s api.Slot) string { return display.OrAbsent(s.Why) }},
+	{Head: "WORST-CASE", Cell: func(s api.Slot) string { return itoa(*cmp.Or(s.Careful, &s.Free)) }},
 }

@@ -1,12 +1,7 @@
 package main
 
 import (
-	"io"
-	"slices"
-
 	"github.com/spf13/cobra"
-
-	"headroom/cmd/headroom/cli"
 )
 
 // verboseDetails has what --verbose adds to each command that takes it.
@@ -27,27 +22,5 @@ func addVerboseFlags(root *cobra.Command, e *env) {
 		if details, ok := verboseDetails[cmd.Name()]; ok {
 			cmd.Flags().BoolVarP(&e.verbose, "verbose", "v", false, "also show "+details)
 		}
-	}
-}
-
-// columns are the head of a table, and those of its names that only --verbose shows.
-type columns struct {
-	all, details []string
-}
-
-// selectCells returns the cells of a row that are shown.
-func (e *env) selectCells(c columns, row []string) (shown []string) {
-	for i, cell := range row {
-		if e.verbose || !slices.Contains(c.details, c.all[i]) {
-			shown = append(shown, cell)
-		}
-	}
-	return shown
-}
-
-func (e *env) writeColumns(w io.Writer, c columns, rows [][]string) {
-	cli.WriteRow(w, e.selectCells(c, c.all)...)
-	for _, row := range rows {
-		cli.WriteRow(w, e.selectCells(c, row)...)
 	}
 }

@@ -47,11 +47,11 @@ func TestVMsAreFilteredAndSortedAcrossHosts(t *testing.T) {
 	for key, want := range map[string]string{"host": "web2 web10 web3", "name": "web2 web3 web10", "cpu": "web3 web10 web2"} {
 		c := vmsCmd{env: &env{}, sortKey: key, search: "WEB"}
 		var got []string
-		for _, row := range c.listRows([]actions.HostVMs{
+		for _, row := range c.tabulateHosts([]actions.HostVMs{
 			{Host: "hv1", VMs: c.selectVMs([]api.VM{{Name: "web10", UsedCores: 1}, {Name: "db"}, {Name: "web2"}})},
 			{Host: "hv2", VMs: c.selectVMs([]api.VM{{Name: "web3", UsedCores: 2}})},
-		}) {
-			got = append(got, row[1])
+		}).Rows {
+			got = append(got, row.Cells[1])
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("--sort %s: got %v, want %s", key, got, want)

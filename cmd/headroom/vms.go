@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -51,8 +50,8 @@ automatically.`,
 		Args:    cli.RangeArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.search = strings.Join(args, "")
-			if vmOrders[c.sortKey] == nil {
-				return fmt.Errorf("%w: --sort takes %s", cli.ErrUsage, listVMSortKeys())
+			if !slices.Contains(listVMSortKeys(), c.sortKey) {
+				return fmt.Errorf("%w: --sort takes %s", cli.ErrUsage, names.Choices(listVMSortKeys()))
 			}
 			if c.all || c.isRoaming() {
 				return c.listAll(cmd.Context())
@@ -63,11 +62,7 @@ automatically.`,
 			}
 			vms = c.selectVMs(vms)
 			return c.printResult(vms, func(w *tabwriter.Writer) {
-				var rows [][]string
-				for i := range vms {
-					rows = append(rows, vmCells(&vms[i]))
-				}
-				c.writeColumns(w, vmColumns, rows)
+				cli.WriteTable(w, vmColumns.Select(c.verbose).Tabulate(vms, display.NoGaps))
 				problems, _ := doctor.FindRuleProblems(cmd.Context(), c.useClient()) // the list is shown without them
 				for _, r := range problems {
 					cli.WriteRow(w, "Warning: "+r.VMName+": "+r.Warning())
@@ -77,7 +72,7 @@ automatically.`,
 	}
 	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts (the default with an operator certificate and without --on)")
 	cmd.Flags().BoolVar(&c.hasContainers, "containers", false, "include containers with --json too")
-	cmd.Flags().StringVar(&c.sortKey, "sort", "host", "sort the list by `key`: "+listVMSortKeys())
+	cmd.Flags().StringVar(&c.sortKey, "sort", "host", "sort the list by `key`: "+names.Choices(listVMSortKeys()))
 	return cmd
 }
 
@@ -91,39 +86,46 @@ func (c *vmsCmd) listAll(ctx context.Context) error {
 	for i := range hosts {
 		hosts[i].VMs = c.selectVMs(hosts[i].VMs)
 	}
-	return c.printResult(hosts, func(w *tabwriter.Writer) {
-		c.writeColumns(w, columns{append([]string{"HOST"}, vmColumns.all...), vmColumns.details}, c.listRows(hosts))
-		for _, h := range hosts {
-			if h.IsAsleep {
-				cli.WriteRow(w, h.Host+" is asleep, and runs no VM.")
-			} else if h.Problem != "" {
-				cli.WriteRow(w, "Not listed: "+h.Host+": "+h.Problem)
-			}
-		}
-	})
+	return c.printResult(hosts, func(w *tabwriter.Writer) { cli.WriteTable(w, c.tabulateHosts(hosts)) })
 }
 
-// listRows merges the VMs of several hosts.
-func (c *vmsCmd) listRows(hosts []actions.HostVMs) (rows [][]string) {
-	type hostVM struct {
-		api.VM
-		host string
-	}
+// hostVM is a VM in the list of all hosts.
+type hostVM struct {
+	api.VM
+	host string
+}
+
+// tabulateHosts merges the VMs of several hosts.
+func (c *vmsCmd) tabulateHosts(hosts []actions.HostVMs) display.Table {
 	var vms []hostVM
+	var gaps display.Gaps
+
 	isRunning := map[string]bool{}
+
 	for _, h := range hosts {
 		for _, vm := range h.VMs {
 			vms = append(vms, hostVM{vm, h.Host})
 			isRunning[vm.ID] = isRunning[vm.ID] || vm.State == "running"
 		}
-	}
-	slices.SortStableFunc(vms, func(a, b hostVM) int { return vmOrders[c.sortKey](a.VM, b.VM) })
-	for _, vm := range vms {
-		if vm.State != "paused" || !isRunning[vm.ID] { // else it is the copy of one that migrates
-			rows = append(rows, append([]string{vm.host}, vmCells(&vm.VM)...))
+
+		if h.IsAsleep {
+			gaps = append(gaps, h.Host+" is asleep, and runs no VM.")
+		} else if h.Problem != "" {
+			gaps = append(gaps, "Not listed: "+h.Host+": "+h.Problem)
 		}
 	}
-	return rows
+
+	isCopyOfMigratingVM := func(vm hostVM) bool { return vm.State == "paused" && isRunning[vm.ID] }
+	vms = slices.DeleteFunc(vms, isCopyOfMigratingVM)
+
+	if compare := vmColumns.FindOrder(c.sortKey); compare != nil {
+		slices.SortStableFunc(vms, func(a, b hostVM) int { return compare(a.VM, b.VM) })
+	}
+
+	columns := display.Columns[hostVM]{{Head: "HOST", Cell: func(vm hostVM) string { return vm.host }}}
+	columns = append(columns, display.Embed(func(vm hostVM) *api.VM { return &vm.VM }, vmColumns...)...)
+
+	return columns.Select(c.verbose).Tabulate(vms, gaps)
 }
 
 // selectVMs filters and sorts the VMs of one host.
@@ -134,29 +136,75 @@ func (c *vmsCmd) selectVMs(vms []api.VM) []api.VM {
 	if c.json && !c.hasContainers {
 		vms = slices.DeleteFunc(vms, func(vm api.VM) bool { return vm.IsContainer })
 	}
-	slices.SortStableFunc(vms, vmOrders["name"])
-	slices.SortStableFunc(vms, vmOrders[c.sortKey])
+	slices.SortStableFunc(vms, vmColumns.FindOrder("name"))
+	if compare := vmColumns.FindOrder(c.sortKey); compare != nil {
+		slices.SortStableFunc(vms, compare)
+	}
 	return vms
 }
 
-// vmOrders compare two VMs for each key of --sort.
-var vmOrders = map[string]func(a, b api.VM) int{
-	"host":   func(_, _ api.VM) int { return 0 }, // they are listed host by host
-	"name":   func(a, b api.VM) int { return names.Compare(a.Name, b.Name) },
-	"cpu":    func(a, b api.VM) int { return cmp.Compare(b.UsedCores, a.UsedCores) },
-	"memory": func(a, b api.VM) int { return cmp.Compare(b.MemoryMiB, a.MemoryMiB) },
-	"lost": func(a, b api.VM) int {
-		unknown := &api.LostTime{Total: -1}
-		return cmp.Compare(cmp.Or(b.Loss, unknown).Total, cmp.Or(a.Loss, unknown).Total)
-	},
+// listVMSortKeys includes "host", since the VMs are listed host by host.
+func listVMSortKeys() []string {
+	return slices.Sorted(slices.Values(append(vmColumns.ListSortKeys(), "host")))
 }
 
-func listVMSortKeys() string { return names.Choices(slices.Sorted(maps.Keys(vmOrders))) }
+var vmColumns = display.Columns[api.VM]{
+	{
+		Head:    "NAME",
+		Cell:    func(v api.VM) string { return display.LabelGuest(v.Name, v.VMID) },
+		SortKey: "name",
+		Compare: func(a, b api.VM) int { return names.Compare(a.Name, b.Name) },
+	},
+	{Head: "STATE", Cell: func(v api.VM) string { return v.State }},
+	{Head: "VCPUS", Cell: func(v api.VM) string { return itoa(v.VCPUs) }},
+	{
+		Head:    "MEMORY(MiB)",
+		Cell:    func(v api.VM) string { return display.MiB(v.MemoryMiB) },
+		SortKey: "memory",
+		Compare: func(a, b api.VM) int { return cmp.Compare(b.MemoryMiB, a.MemoryMiB) },
+	},
+	{Head: "RESIDENT(MiB)", Cell: func(v api.VM) string { return display.Optional(v.RSSMiB, "%.0f") }, IsDetail: true},
+	{
+		Head:     "NEEDED(MiB)",
+		Cell:     func(v api.VM) string { return display.MemoryNeed(v.NeededMiB, v.FullSizeCause) },
+		IsDetail: true,
+	},
+	{
+		Head:    "USED(cores)",
+		Cell:    func(v api.VM) string { return formatIfMeasured(v, v.UsedCores) },
+		SortKey: "cpu",
+		Compare: func(a, b api.VM) int { return cmp.Compare(b.UsedCores, a.UsedCores) },
+	},
+	{Head: "WAIT(cores)", Cell: func(v api.VM) string { return formatIfMeasured(v, v.WaitCores) }, IsDetail: true},
+	{Head: "P50(cores)", Cell: func(v api.VM) string { return display.OptionalCores(v.PeakP50Cores) }, IsDetail: true},
+	{Head: "P90(cores)", Cell: func(v api.VM) string { return display.OptionalCores(v.PeakP90Cores) }, IsDetail: true},
+	{Head: "METHOD", Cell: func(v api.VM) string { return display.OrAbsent(v.Method) }, IsDetail: true},
+	{Head: "MODE", Cell: func(v api.VM) string { return v.Mode }, IsDetail: true},
+	{Head: "GUARD", Cell: describeGuard, IsDetail: true},
+	{Head: "IOPS", Cell: func(v api.VM) string { return display.IfKnown(v.DiskIOPS, display.IOPS) }, IsDetail: true},
+	{
+		Head:    "LOST",
+		Cell:    func(v api.VM) string { return display.Loss(v.Loss) },
+		SortKey: "lost",
+		Compare: display.LargestFirst(func(v api.VM) *float64 { return display.FindTotalLoss(v.Loss) }),
+	},
+	{Head: "NOTE", Cell: describeVMNotes},
+}
 
-var vmColumns = columns{
-	all: []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "RESIDENT(MiB)", "NEEDED(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)",
-		"METHOD", "MODE", "GUARD", "IOPS", "LOST", "NOTE"},
-	details: []string{"RESIDENT(MiB)", "NEEDED(MiB)", "WAIT(cores)", "P50(cores)", "P90(cores)", "METHOD", "MODE", "GUARD", "IOPS"},
+func formatIfMeasured(v api.VM, cores float64) string {
+	if !v.Measured {
+		return display.Absent
+	}
+
+	return units.FormatCores(cores)
+}
+
+func describeGuard(v api.VM) string {
+	if v.Guard == "paused" { // would read like the state of the VM
+		return "paused-copy"
+	}
+
+	return display.OrAbsent(v.Guard)
 }
 
 // describeBusy also names what is no job, but makes every migration wait, such as an outage of the VM's storage.
@@ -169,36 +217,29 @@ func describeBusy(v *api.VM) string {
 	return v.Busy
 }
 
-func vmCells(v *api.VM) []string {
-	used, wait, note := units.FormatCores(v.UsedCores), units.FormatCores(v.WaitCores), describeBusy(v)
+func describeVMNotes(v api.VM) string {
+	note := describeBusy(&v)
 	if !v.Measured {
-		used, wait, note = display.Absent, display.Absent, v.Why
+		note = v.Why
 	}
 	if v.IsContainer {
 		note = strings.TrimSuffix("container, peak "+units.FormatSize(v.PeakMemoryMiB)+"; "+note, "; ")
 	}
 	if !v.IsContainer && display.ExceedsVCPUs(v.PeakP90Cores, v.VCPUs) {
-		note = joinNotes(note, "peak includes QEMU's threads")
+		note = display.JoinNotes(note, "peak includes QEMU's threads")
 	}
 	if v.IsAtIOLimit {
-		note = joinNotes(note, "at its I/O limit")
+		note = display.JoinNotes(note, "at its I/O limit")
 	}
 	if v.Pin != "" {
-		note = joinNotes(note, "pinned: "+v.Pin)
+		note = display.JoinNotes(note, "pinned: "+v.Pin)
 	}
 	if v.GuardWhy != "" {
-		note = joinNotes(note, "no guard: "+v.GuardWhy)
+		note = display.JoinNotes(note, "no guard: "+v.GuardWhy)
 	}
 	for _, h := range v.HotSpots { // `headroom forecast` shows the details
 		kind, _, _ := strings.Cut(h, ":")
-		note = joinNotes(note, kind)
+		note = display.JoinNotes(note, kind)
 	}
-	guard := v.Guard
-	if guard == "paused" { // would read like the state of the VM
-		guard = "paused-copy"
-	}
-	return []string{cellEscapes.Replace(display.LabelGuest(v.Name, v.VMID)), v.State, itoa(v.VCPUs), display.MiB(v.MemoryMiB),
-		display.Optional(v.RSSMiB, "%.0f"), display.MemoryNeed(v.NeededMiB, v.FullSizeCause), used, wait,
-		display.OptionalCores(v.PeakP50Cores), display.OptionalCores(v.PeakP90Cores), display.OrAbsent(v.Method), v.Mode, display.OrAbsent(guard),
-		display.IfKnown(v.DiskIOPS, display.IOPS), display.Loss(v.Loss), display.OrAbsent(note)}
+	return display.OrAbsent(note)
 }

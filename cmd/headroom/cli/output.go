@@ -41,3 +41,30 @@ func WriteRow(w io.Writer, cells ...string) {
 	}
 	fmt.Fprintln(w, display.Printable(strings.Join(escaped, "\t")))
 }
+
+// WriteTable writes the headings, the rows, the note and the gaps of a table.
+func WriteTable(w io.Writer, t display.Table) {
+	WriteRow(w, t.Head...)
+
+	for _, row := range t.Rows {
+		var cells []string
+		for _, cell := range row.Cells {
+			cells = append(cells, strings.ReplaceAll(cell, "\n", `\n`)) // a line break in a name would begin a row
+		}
+
+		WriteRow(w, cells...)
+	}
+
+	if t.Note != "" {
+		WriteRow(w, t.Note)
+	}
+
+	WriteGaps(w, t.Gaps)
+}
+
+// WriteGaps names the hosts that a list lacks.
+func WriteGaps(w io.Writer, gaps display.Gaps) {
+	for _, sentence := range gaps {
+		WriteRow(w, sentence)
+	}
+}

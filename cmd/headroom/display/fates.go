@@ -21,29 +21,17 @@ func TabulateFailure(f api.HostFailure) Table {
 	return tabulateGuests("Guests of "+f.Host, f.Guests)
 }
 
-// tabulateGuests leaves out the columns that no guest fills.
+var fateColumns = Columns[api.GuestFate]{
+	{Head: "Guest", Cell: labelFate},
+	{Head: "State", Cell: func(g api.GuestFate) string { return OrAbsent(string(g.State)) }, IsOptional: true},
+	{Head: "Restart", Cell: func(g api.GuestFate) string { return OrAbsent(fateWords[g.Fate]) }, IsOptional: true},
+	{Head: "Host", Cell: func(g api.GuestFate) string { return OrAbsent(g.Host) }, IsOptional: true},
+	{Head: "Data lost", Cell: func(g api.GuestFate) string { return OrAbsent(describeDataLoss(g)) }, IsOptional: true},
+	{Head: "Note", Cell: func(g api.GuestFate) string { return OrAbsent(describeFateNote(g)) }, IsOptional: true},
+}
+
 func tabulateGuests(title string, guests []api.GuestFate) Table {
-	t := Table{Title: title, Head: []string{"Guest", "State", "Restart", "Host", "Data lost", "Note"}}
-
-	for _, g := range guests {
-		t.Rows = append(t.Rows, Row{Cells: []string{
-			labelFate(g), string(g.State), fateWords[g.Fate], g.Host, describeDataLoss(g), describeFateNote(g),
-		}})
-	}
-
-	var unused []string
-
-	for column, head := range t.Head {
-		if !slices.ContainsFunc(t.Rows, func(r Row) bool { return r.Cells[column] != "" }) {
-			unused = append(unused, head)
-		}
-
-		for _, row := range t.Rows {
-			row.Cells[column] = OrAbsent(row.Cells[column])
-		}
-	}
-
-	return t.WithoutColumns(unused...)
+	return fateColumns.Tabulate(guests, GapsInVerdict).WithTitle(title)
 }
 
 func labelFate(g api.GuestFate) string { return LabelGuest(g.Name, names.FindVMID(g.Reference)) }
@@ -106,33 +94,39 @@ func SummariseStates(guests []api.GuestFate) string {
 	return strings.Join(parts, ", ")
 }
 
+var failureColumns = Columns[api.HostFailure]{
+	{Head: "Start", Cell: func(f api.HostFailure) string { return Minute(f.Since) }},
+	{Head: "Length", Cell: describeFailureLength},
+	{Head: "Host", Cell: func(f api.HostFailure) string { return f.Host }},
+	{Head: "Recovered", Cell: func(f api.HostFailure) string { return OrAbsent(names.ListFew(labelFates(f, true))) }},
+	{
+		Head: "Not recovered",
+		Cell: func(f api.HostFailure) string { return OrAbsent(strings.Join(labelFates(f, false), ", ")) },
+	},
+}
+
 // TabulateFailureIncidents lists failures of hosts, with what was last known of their guests.
 // It names all that were not recovered.
 func TabulateFailureIncidents(failures []api.HostFailure) Table {
-	t := Table{Title: "Host failures", Head: []string{"Start", "Length", "Host", "Recovered", "Not recovered"}}
+	return failureColumns.Tabulate(failures, GapsInVerdict).WithTitle("Host failures")
+}
 
-	for _, f := range failures {
-		var recovered, others []string
-
-		for _, g := range f.Guests {
-			if g.State == api.GuestRecovered {
-				recovered = append(recovered, labelFate(g))
-			} else {
-				others = append(others, labelFate(g))
-			}
-		}
-
-		length := RoughDuration(f.Until.Sub(f.Since).Seconds())
-		if f.Until.IsZero() {
-			length = RoughDuration(time.Since(f.Since).Seconds()) + ", ongoing"
-		}
-
-		t.Rows = append(t.Rows, Row{Cells: []string{
-			Minute(f.Since), length, f.Host, OrAbsent(names.ListFew(recovered)), OrAbsent(strings.Join(others, ", ")),
-		}})
+func describeFailureLength(f api.HostFailure) string {
+	if f.Until.IsZero() {
+		return RoughDuration(time.Since(f.Since).Seconds()) + ", ongoing"
 	}
 
-	return t
+	return RoughDuration(f.Until.Sub(f.Since).Seconds())
+}
+
+func labelFates(f api.HostFailure, areRecovered bool) (labels []string) {
+	for _, g := range f.Guests {
+		if (g.State == api.GuestRecovered) == areRecovered {
+			labels = append(labels, labelFate(g))
+		}
+	}
+
+	return labels
 }
 
 // findFailure returns the zero value if nothing is known of the host.

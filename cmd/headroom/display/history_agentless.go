@@ -179,55 +179,72 @@ func (r *Report) addMobility(f *api.AssessFindings) {
 }
 
 func tabulateAssessedHosts(r *api.AssessResult) Table {
-	t := Table{Title: "Hosts", Head: slices.Concat([]string{"Host", "Guests"}, loadHead, []string{"If it fails"}),
-		Note: explainLoad("the node's summary", "average")}
+	var hosts []*api.Loss
+
 	for _, b := range r.Report.Assessment.Balance {
 		i := slices.IndexFunc(r.Capacity.Hosts, func(l api.Loss) bool { return l.Name == b.Host })
-		if i < 0 {
-			continue
+		if i >= 0 {
+			hosts = append(hosts, &r.Capacity.Hosts[i])
 		}
-		loss := &r.Capacity.Hosts[i]
-		load := listLoadCells(b.Host, r.Report.Assessment, &r.Capacity)
-		t.addRow("", slices.Concat([]string{b.Host, fmt.Sprint(loss.VMs + loss.Containers)}, load, []string{JudgeFailure(&r.Capacity, loss).Text})...)
 	}
+
+	findLoad := func(l *api.Loss) *hostLoad { return findHostLoad(l.Name, r.Report.Assessment, &r.Capacity) }
+	columns := slices.Concat(
+		Columns[*api.Loss]{
+			{Head: "Host", Cell: func(l *api.Loss) string { return l.Name }},
+			{Head: "Guests", Cell: func(l *api.Loss) string { return fmt.Sprint(l.VMs + l.Containers) }},
+		},
+		Embed(findLoad, loadColumns...),
+		Columns[*api.Loss]{
+			{Head: "If it fails", Cell: func(l *api.Loss) string { return JudgeFailure(&r.Capacity, l).Text }},
+		},
+	)
+
+	t := columns.Tabulate(hosts, GapsInVerdict).WithTitle("Hosts")
+	t.Note = explainLoad("the node's summary", "average")
+
 	return t
+}
+
+var immobileColumns = Columns[api.ImmobileGuest]{
+	{Head: "Guest", Cell: func(g api.ImmobileGuest) string { return GuestName(g.Name, g.IsContainer) }},
+	{Head: "Host", Cell: func(g api.ImmobileGuest) string { return g.Host }},
+	{Head: "Reason", Cell: func(g api.ImmobileGuest) string { return g.Reason }},
 }
 
 // tabulateHomeless leaves out the guests that tabulateImmobile lists for the same reason.
 func tabulateHomeless(r *api.AssessResult) Table {
-	t := Table{Title: "Other guests that could not restart after the failure of their host", Head: []string{"Guest", "Host", "Reason"}}
-	if len(r.Findings.Immobile) == 0 {
-		t.Title = "Guests that could not restart after the failure of their host"
-	}
+	var guests []api.ImmobileGuest
+
 	for _, loss := range r.Capacity.Hosts {
 		for _, vm := range loss.Homeless {
 			isSame := func(g api.ImmobileGuest) bool { return g.Name == vm.Name && g.Host == loss.Name }
-			isExplained := vm.IsBound && slices.ContainsFunc(r.Findings.Immobile, isSame) || !vm.IsBound && loss.FitsAtMeasuredUse
-			if !isExplained {
-				t.addRow("", vm.Name, loss.Name, vm.Reason)
+			isListed := vm.IsBound && slices.ContainsFunc(r.Findings.Immobile, isSame)
+			wouldFit := !vm.IsBound && loss.FitsAtMeasuredUse
+
+			if !isListed && !wouldFit {
+				guests = append(guests, api.ImmobileGuest{Name: vm.Name, Host: loss.Name, Reason: vm.Reason})
 			}
 		}
 	}
-	return t
+
+	title := "Other guests that could not restart after the failure of their host"
+	if len(r.Findings.Immobile) == 0 {
+		title = "Guests that could not restart after the failure of their host"
+	}
+
+	return immobileColumns.Tabulate(guests, GapsInVerdict).WithTitle(title)
 }
 
 func tabulateImmobile(guests []api.ImmobileGuest) Table {
-	t := Table{Title: "Guests that cannot migrate", Head: []string{"Guest", "Host", "Reason"}}
-	for _, g := range guests {
-		t.addRow("", GuestName(g.Name, g.IsContainer), g.Host, g.Reason)
-	}
-	return t
+	return immobileColumns.Tabulate(guests, GapsInVerdict).WithTitle("Guests that cannot migrate")
 }
 
 // tabulateStorage lists those first that are low on space.
 func tabulateStorage(pools []api.StoragePool, withoutGuests []api.FullStorage) Table {
-	t := Table{Title: "Storage", Head: []string{"Storage", "Host", "Used", "Free", "Growth", "Full in"}}
-	for _, isLow := range []bool{true, false} {
-		for _, row := range verdict.ListStorageRows(pools, withoutGuests) {
-			if row.IsLow == isLow {
-				t.addRow("", row.Pool, row.Host, row.Used, row.Free, row.Growth, row.FullIn)
-			}
-		}
-	}
-	return t
+	rows := verdict.ListStorageRows(pools, withoutGuests)
+	low := slices.DeleteFunc(slices.Clone(rows), func(row verdict.PoolRow) bool { return !row.IsLow })
+	others := slices.DeleteFunc(rows, func(row verdict.PoolRow) bool { return row.IsLow })
+
+	return ListPoolColumns("Storage").Tabulate(append(low, others...), GapsInVerdict).WithTitle("Storage")
 }

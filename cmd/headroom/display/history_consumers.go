@@ -13,55 +13,98 @@ import (
 // SortKeys are the orders of a list of consumers, the default first.
 var SortKeys = []string{"cpu", "wait", "lost", "memory", "disk", "network", "name"}
 
-var sortValues = map[string]func(*api.Consumer) *float64{
-	"cpu":     func(c *api.Consumer) *float64 { return &c.Cores },
-	"wait":    func(c *api.Consumer) *float64 { return &c.WaitCS },
-	"lost":    func(c *api.Consumer) *float64 { return listLossShares(c.Loss)[0] },
-	"memory":  func(c *api.Consumer) *float64 { return c.MemoryMiB },
-	"disk":    func(c *api.Consumer) *float64 { return c.DiskBps },
-	"network": func(c *api.Consumer) *float64 { return c.NetworkBps },
-	"name":    func(*api.Consumer) *float64 { return nil },
+var consumerName = Column[api.Consumer]{
+	Head:    "VM",
+	Cell:    func(c api.Consumer) string { return GuestName(c.Name, c.IsContainer) },
+	Subject: func(c api.Consumer) Subject { return Subject{VM: c.ID} },
+	SortKey: "name",
+	Compare: func(a, b api.Consumer) int { return cmp.Compare(a.Name, b.Name) },
+}
+
+var consumerColumns = Columns[api.Consumer]{
+	consumerName,
+	{Head: "Hosts", Cell: func(c api.Consumer) string { return OrAbsent(strings.Join(c.Hosts, ", ")) }},
+	{Head: "vCPUs", Cell: func(c api.Consumer) string { return fmt.Sprint(c.VCPUs) }},
+	{
+		Head:    "CPU (cores)",
+		Cell:    func(c api.Consumer) string { return units.FormatCores(c.Cores) },
+		SortKey: "cpu",
+		Compare: LargestFirst(func(c api.Consumer) *float64 { return &c.Cores }),
+	},
+	{Head: "Peak (cores)", Cell: func(c api.Consumer) string { return units.FormatCores(c.PeakCores) }},
+	{
+		Head:    "CPU wait",
+		Cell:    describeWait,
+		SortKey: "wait",
+		Compare: LargestFirst(func(c api.Consumer) *float64 { return &c.WaitCS }),
+	},
+	{
+		Head:    "Memory",
+		Cell:    func(c api.Consumer) string { return OptionalMemory(c.MemoryMiB) },
+		SortKey: "memory",
+		Compare: LargestFirst(func(c api.Consumer) *float64 { return c.MemoryMiB }),
+	},
+	{
+		Head:    "Disk",
+		Cell:    func(c api.Consumer) string { return IfKnown(c.DiskBps, units.FormatRate) },
+		SortKey: "disk",
+		Compare: LargestFirst(func(c api.Consumer) *float64 { return c.DiskBps }),
+	},
+	{
+		Head:    "Network",
+		Cell:    func(c api.Consumer) string { return IfKnown(c.NetworkBps, units.FormatRate) },
+		SortKey: "network",
+		Compare: LargestFirst(func(c api.Consumer) *float64 { return c.NetworkBps }),
+	},
+	{
+		Head:    "Lost time",
+		Cell:    func(c api.Consumer) string { return Loss(c.Loss) },
+		SortKey: "lost",
+		Compare: LargestFirst(func(c api.Consumer) *float64 { return FindTotalLoss(c.Loss) }),
+	},
 }
 
 // SortConsumers puts the largest first, and those without a value last.
 func SortConsumers(list []api.Consumer, key string) error {
-	valueOf, ok := sortValues[key]
-	if !ok {
-		return fmt.Errorf("%w: cannot sort by %.40q: choose one of %s", api.ErrInvalid, key, strings.Join(SortKeys, ", "))
+	compare := consumerColumns.FindOrder(key)
+	if compare == nil {
+		return fmt.Errorf(
+			"%w: cannot sort by %.40q: choose one of %s",
+			api.ErrInvalid,
+			key,
+			strings.Join(SortKeys, ", "),
+		)
 	}
-	unknown := new(-1.0)
-	slices.SortFunc(list, func(a, b api.Consumer) int {
-		return cmp.Or(cmp.Compare(*cmp.Or(valueOf(&b), unknown), *cmp.Or(valueOf(&a), unknown)), cmp.Compare(a.Name, b.Name))
-	})
+
+	slices.SortFunc(list, func(a, b api.Consumer) int { return cmp.Or(compare(a, b), consumerName.Compare(a, b)) })
+
 	return nil
 }
 
 // TabulateConsumers lists the means of VMs in the given order.
-func TabulateConsumers(list []api.Consumer) Table {
-	t := Table{Head: []string{"VM", "Hosts", "vCPUs", "CPU (cores)", "Peak (cores)", "CPU wait", "Memory", "Disk", "Network", "Lost time"}}
-	for _, c := range list {
-		t.addRow(c.ID, GuestName(c.Name, c.IsContainer), OrAbsent(strings.Join(c.Hosts, ", ")),
-			fmt.Sprint(c.VCPUs), units.FormatCores(c.Cores), units.FormatCores(c.PeakCores),
-			describeWait(&c), OptionalMemory(c.MemoryMiB), IfKnown(c.DiskBps, units.FormatRate), IfKnown(c.NetworkBps, units.FormatRate),
-			Loss(c.Loss))
-		if !c.IsContainer && ExceedsVCPUs(&c.PeakCores, c.VCPUs) {
-			t.Note = PeakNote
-		}
+func TabulateConsumers(list []api.Consumer, gaps Gaps) Table {
+	t := consumerColumns.Tabulate(list, gaps)
+
+	exceedsVCPUs := func(c api.Consumer) bool { return !c.IsContainer && ExceedsVCPUs(&c.PeakCores, c.VCPUs) }
+	if slices.ContainsFunc(list, exceedsVCPUs) {
+		t.Note = PeakNote
 	}
+
 	return t
 }
 
-func describeWait(c *api.Consumer) string {
+func describeWait(c api.Consumer) string {
 	if c.WaitShare == nil {
 		return Absent
 	}
 	return fmt.Sprintf("%s (%.1f %%)", CoreTime(c.WaitCS), 100**c.WaitShare)
 }
 
-// listLossShares returns the total and the four parts of a loss, which may be nil.
-func listLossShares(l *api.LostTime) []*float64 {
-	if l == nil {
-		return []*float64{nil, nil, nil, nil, nil}
+// FindTotalLoss returns nil if the loss is unknown.
+func FindTotalLoss(loss *api.LostTime) *float64 {
+	if loss == nil {
+		return nil
 	}
-	return []*float64{&l.Total, l.CPU, l.Memory, l.Disk, l.Network}
+
+	return &loss.Total
 }

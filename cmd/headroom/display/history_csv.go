@@ -68,3 +68,11 @@ func ListConsumerRecords(list []api.Consumer) [][]string {
 	}
 	return records
 }
+
+// listLossShares returns the total and the four parts of a loss, which may be nil.
+func listLossShares(l *api.LostTime) []*float64 {
+	if l == nil {
+		return []*float64{nil, nil, nil, nil, nil}
+	}
+	return []*float64{&l.Total, l.CPU, l.Memory, l.Disk, l.Network}
+}

@@ -291,20 +291,29 @@ func describeUse(n api.Neighbour) string {
 	return fmt.Sprintf("%s (%s IOPS)", units.FormatRate(n.Used), IOPS(n.IOPS))
 }
 
+var neighbourColumns = Columns[api.Neighbour]{
+	{Head: "VM", Cell: nameNeighbour, Subject: func(n api.Neighbour) Subject { return Subject{VM: n.VM} }},
+	{Head: "Resource", Cell: func(n api.Neighbour) string { return n.Resource.Describe() }},
+	{Head: "Used", Cell: describeUse},
+	{Head: "Usual", Cell: describeUsualUse},
+}
+
 func tabulateNeighbours(title string, list []api.Neighbour) Table {
-	t := Table{Title: title, Head: []string{"VM", "Resource", "Used", "Usual"}}
-	for _, n := range list {
-		format := func(amount float64) string { return formatAmount(n.Resource, amount) }
-		t.addRow(n.VM, nameNeighbour(n), n.Resource.Describe(), describeUse(n), IfKnown(n.Usual, format))
-	}
-	return t
+	return neighbourColumns.Tabulate(list, GapsInVerdict).WithTitle(title)
+}
+
+func describeUsualUse(n api.Neighbour) string {
+	return IfKnown(n.Usual, func(amount float64) string { return formatAmount(n.Resource, amount) })
+}
+
+var pastDecisionColumns = Columns[api.PastDecision]{
+	{Head: "Since", Cell: func(d api.PastDecision) string { return Minute(d.At) }},
+	{Head: "ID", Cell: func(d api.PastDecision) string { return d.ID }},
+	{Head: "Decision", Cell: func(d api.PastDecision) string { return d.Summary }},
 }
 
 func (d *Diagnosis) addDecisions(h *api.DiagnosedHost, incidents []api.Incident) {
-	t := Table{Title: "What headroom decided on " + h.Host, Head: []string{"Since", "ID", "Decision"}}
-	for _, decision := range h.Decisions {
-		t.addRow("", Minute(decision.At), decision.ID, decision.Summary)
-	}
+	t := pastDecisionColumns.Tabulate(h.Decisions, NoGaps).WithTitle("What headroom decided on " + h.Host)
 	if h.MoreDecisions {
 		t.Note = "`headroom decisions` lists further ones."
 	}

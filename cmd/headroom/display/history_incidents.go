@@ -76,43 +76,72 @@ func findGuest(i *api.ClusterIncident, name string) api.SlowedGuest {
 }
 
 // TabulateIncidents lists incidents. With the name of a guest, the loss is that guest's.
-func TabulateIncidents(incidents []api.ClusterIncident, guest string) Table {
-	t := Table{Head: []string{"Start", "Length", "Host", "Resource", "Slowed", "Worst loss", "Cause", "Response"}}
-	for n := range incidents {
-		i := &incidents[n]
-		subject, worst := findGuest(i, guest), i.WorstShare
-		if guest != "" {
-			worst = subject.WorstShare
-		}
-
-		length := verdict.DescribeIncidentLength(i)
-		if i.IsOngoing {
-			length += ", ongoing"
-		}
-
-		slowed := subject.Name
+func TabulateIncidents(incidents []api.ClusterIncident, guest string, gaps Gaps) Table {
+	nameSlowed := func(i api.ClusterIncident) string {
 		if i.GuestCount > 1 {
-			slowed += fmt.Sprintf(" and %d more", i.GuestCount-1)
+			return fmt.Sprintf("%s and %d more", findGuest(&i, guest).Name, i.GuestCount-1)
 		}
 
-		t.Rows = append(t.Rows, Row{VM: subject.VM, Period: api.Period{From: i.From, To: i.To}, IsIncident: true, Cells: []string{
-			Minute(i.From), length, names.ListFew(i.Hosts), verdict.NameResource(i), slowed, units.FormatPercent(worst),
-			verdict.DescribeIncidentCause(i), verdict.DescribeResponses(i)}})
+		return findGuest(&i, guest).Name
 	}
-	return t
+
+	describeWorstLoss := func(i api.ClusterIncident) string {
+		if guest != "" {
+			return units.FormatPercent(findGuest(&i, guest).WorstShare)
+		}
+
+		return units.FormatPercent(i.WorstShare)
+	}
+
+	columns := Columns[api.ClusterIncident]{
+		{
+			Head:    "Start",
+			Cell:    func(i api.ClusterIncident) string { return Minute(i.From) },
+			Subject: func(i api.ClusterIncident) Subject { return AboutIncident(&i, guest) },
+		},
+		{Head: "Length", Cell: describeLengthSoFar},
+		{Head: "Host", Cell: func(i api.ClusterIncident) string { return names.ListFew(i.Hosts) }},
+		{Head: "Resource", Cell: func(i api.ClusterIncident) string { return verdict.NameResource(&i) }},
+		{Head: "Slowed", Cell: nameSlowed},
+		{Head: "Worst loss", Cell: describeWorstLoss},
+		{Head: "Cause", Cell: func(i api.ClusterIncident) string { return verdict.DescribeIncidentCause(&i) }},
+		{Head: "Response", Cell: func(i api.ClusterIncident) string { return verdict.DescribeResponses(&i) }},
+	}
+
+	return columns.Tabulate(incidents, gaps)
+}
+
+// AboutIncident returns the subject of an incident for the guest with that name, or for the one that lost most.
+func AboutIncident(i *api.ClusterIncident, guest string) Subject {
+	return Subject{VM: findGuest(i, guest).VM, Period: api.Period{From: i.From, To: i.To}, IsIncident: true}
+}
+
+func describeLengthSoFar(i api.ClusterIncident) string {
+	if i.IsOngoing {
+		return verdict.DescribeIncidentLength(&i) + ", ongoing"
+	}
+
+	return verdict.DescribeIncidentLength(&i)
 }
 
 // TabulateSlowedGuests lists what each guest has lost in an incident.
 func TabulateSlowedGuests(i *api.ClusterIncident) Table {
-	t := Table{Title: "Guests slowed by " + verdict.NameResource(i) + " contention", Head: []string{"VM", "Worst loss", "Time lost"}}
-	for _, guest := range i.Guests {
-		t.Rows = append(t.Rows, Row{VM: guest.VM, Period: api.Period{From: i.From, To: i.To}, IsIncident: true,
-			Cells: []string{guest.Name, units.FormatPercent(guest.WorstShare), RoughDuration(guest.LostS)}})
+	findSubject := func(g api.SlowedGuest) Subject {
+		return Subject{VM: g.VM, Period: api.Period{From: i.From, To: i.To}, IsIncident: true}
 	}
+	columns := Columns[api.SlowedGuest]{
+		{Head: "VM", Cell: func(g api.SlowedGuest) string { return g.Name }, Subject: findSubject},
+		{Head: "Worst loss", Cell: func(g api.SlowedGuest) string { return units.FormatPercent(g.WorstShare) }},
+		{Head: "Time lost", Cell: func(g api.SlowedGuest) string { return RoughDuration(g.LostS) }},
+	}
+
+	t := columns.Tabulate(i.Guests, GapsInVerdict)
+	t.Title = "Guests slowed by " + verdict.NameResource(i) + " contention"
 
 	if unlisted := i.GuestCount - len(i.Guests); unlisted > 0 {
 		t.Note = Count(unlisted, "further guest") + " lost less."
 	}
+
 	return t
 }
 
@@ -128,7 +157,7 @@ func formatExplain(guest string, at time.Time) string {
 
 // tabulateReportedIncidents leaves out the responses if no agent could have made any.
 func tabulateReportedIncidents(incidents []api.ClusterIncident, hasAgents bool) Table {
-	t := TabulateIncidents(incidents, "")
+	t := TabulateIncidents(incidents, "", GapsInVerdict)
 	t.Title = "Incidents of the last week"
 	if !hasAgents {
 		t.Title = "Incidents, by the guests' pressure"

@@ -1,7 +1,6 @@
 package display
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -94,63 +93,117 @@ func describePlanBenefit(p *api.ClusterPlan) string {
 	return "In the last week, that placement would have prevented an estimated " + prevented + "."
 }
 
+var stepColumns = Columns[api.PlanStep]{
+	{
+		Head:    "VM",
+		Cell:    func(s api.PlanStep) string { return NameVMs(s.Move) },
+		Subject: func(s api.PlanStep) Subject { return Subject{Guests: s.Move.VMs} },
+	},
+	{Head: "From", Cell: func(s api.PlanStep) string { return s.Move.From.Name }},
+	{Head: "To", Cell: func(s api.PlanStep) string { return s.Move.To.Name }},
+	{Head: "Data", Cell: func(s api.PlanStep) string { return units.FormatBytes(s.Bytes) }},
+	{Head: "Time", Cell: func(s api.PlanStep) string { return Seconds(s.CopyS) }},
+	{Head: "Downtime", Cell: func(s api.PlanStep) string { return fmt.Sprintf("%.0f ms", s.DowntimeMS) }},
+	{Head: "Gain", Cell: func(s api.PlanStep) string { return fmt.Sprintf("%.0f", s.GainCS) }},
+	{Head: "Cost", Cell: func(s api.PlanStep) string { return fmt.Sprintf("%.0f", s.CostCS) }},
+	{Head: "Cause", Cell: describeStepCause},
+}
+
 func tabulateSteps(steps []api.PlanStep) Table {
-	t := Table{Title: "Steps", Head: []string{"VM", "From", "To", "Data", "Time", "Downtime", "Gain", "Cost", "Cause"},
-		Note: "Each step assumes the earlier ones, and is checked again when it starts."}
-	for _, s := range steps {
-		cause := NamePurpose(s.Move.Purpose)
-		if s.Move.Repair != "" {
-			cause += " for N+1"
-		}
-		if s.Move.CopiesDisks {
-			cause += "; copies disks"
-		}
-		t.addRow("", NameVMs(s.Move), s.Move.From.Name, s.Move.To.Name, units.FormatBytes(s.Bytes), Seconds(s.CopyS),
-			fmt.Sprintf("%.0f ms", s.DowntimeMS), fmt.Sprintf("%.0f", s.GainCS), fmt.Sprintf("%.0f", s.CostCS), cause)
-		t.Rows[len(t.Rows)-1].Guests = s.Move.VMs
-	}
+	t := stepColumns.Tabulate(steps, GapsInVerdict).WithTitle("Steps")
+	t.Note = "Each step assumes the earlier ones, and is checked again when it starts."
+
 	return t
 }
 
+func describeStepCause(s api.PlanStep) string {
+	cause := NamePurpose(s.Move.Purpose)
+	if s.Move.Repair != "" {
+		cause += " for N+1"
+	}
+
+	if s.Move.CopiesDisks {
+		cause += "; copies disks"
+	}
+
+	return cause
+}
+
+var (
+	plannedHostColumns = Columns[api.PlannedHost]{
+		{Head: "Host", Cell: func(h api.PlannedHost) string { return h.Name }},
+		{Head: "VMs", Cell: func(h api.PlannedHost) string {
+			return describePair(strconv.Itoa(h.Before.VMs), strconv.Itoa(h.After.VMs))
+		}},
+		{
+			Head: "Memory allocated",
+			Cell: func(h api.PlannedHost) string { return describeShares(h.Before.Memory, h.After.Memory) },
+		},
+	}
+
+	// plannedDemandColumns are for hosts that lack data, and so have only the present.
+	plannedDemandColumns = Columns[api.PlannedHost]{
+		{
+			Head:       "CPU demand",
+			Cell:       func(h api.PlannedHost) string { return describeShares(h.Before.CPU, h.After.CPU) },
+			IsOptional: true,
+		},
+		{
+			Head:       "Busiest disk",
+			Cell:       func(h api.PlannedHost) string { return describeShares(h.Before.Disk, h.After.Disk) },
+			IsOptional: true,
+		},
+		{
+			Head:       "Busiest uplink",
+			Cell:       func(h api.PlannedHost) string { return describeShares(h.Before.Network, h.After.Network) },
+			IsOptional: true,
+		},
+	}
+
+	plannedPeakColumns = Columns[api.PlannedPeaks]{
+		{
+			Head:       "CPU peak",
+			Cell:       func(p api.PlannedPeaks) string { return IfKnown(p.CPU, describePeakChange) },
+			IsOptional: true,
+		},
+		{
+			Head:       "Memory peak",
+			Cell:       func(p api.PlannedPeaks) string { return IfKnown(p.Memory, describePeakChange) },
+			IsOptional: true,
+		},
+		{
+			Head:       "Disk peak",
+			Cell:       func(p api.PlannedPeaks) string { return IfKnown(p.Disk, describePeakChange) },
+			IsOptional: true,
+		},
+		{
+			Head:       "Uplink peak",
+			Cell:       func(p api.PlannedPeaks) string { return IfKnown(p.Network, describePeakChange) },
+			IsOptional: true,
+		},
+	}
+)
+
 func tabulatePlannedHosts(p *api.ClusterPlan) Table {
-	t := Table{Title: "Hosts before and after the plan", Head: []string{"Host", "VMs", "Memory allocated"}}
+	loadColumns, note := plannedDemandColumns, ""
+
+	if slices.ContainsFunc(p.Hosts, func(h api.PlannedHost) bool { return h.Peaks != nil }) {
+		loadColumns = Embed(func(h api.PlannedHost) *api.PlannedPeaks { return h.Peaks }, plannedPeakColumns...)
+		note = "A peak is the highest demand of the host's guests in the last week, at present " +
+			"and in the next day's forecast, wherever they ran."
+	}
+
+	t := slices.Concat(plannedHostColumns, loadColumns).Tabulate(p.Hosts, GapsInVerdict)
+	t.Title, t.Note = "Hosts before and after the plan", note
+
 	if len(p.Steps) == 0 {
 		t.Title = "Hosts"
 	}
-	for _, h := range p.Hosts {
-		t.addRow("", h.Name, describePair(strconv.Itoa(h.Before.VMs), strconv.Itoa(h.After.VMs)), describeShares(h.Before.Memory, h.After.Memory))
-	}
 
-	addIfKnown := func(head string, findShares func(*api.PlannedHost) (before, after *float64)) {
-		isKnown := func(h api.PlannedHost) bool { return cmp.Or(findShares(&h)) != nil }
-		if !slices.ContainsFunc(p.Hosts, isKnown) {
-			return
-		}
-
-		t.Head = append(t.Head, head)
-		for i := range p.Hosts {
-			t.Rows[i].Cells = append(t.Rows[i].Cells, describeShares(findShares(&p.Hosts[i])))
-		}
-	}
-
-	if !slices.ContainsFunc(p.Hosts, func(h api.PlannedHost) bool { return h.Peaks != nil }) { // hosts that lack data have only the present
-		addIfKnown("CPU demand", func(h *api.PlannedHost) (_, _ *float64) { return h.Before.CPU, h.After.CPU })
-		addIfKnown("Busiest disk", func(h *api.PlannedHost) (_, _ *float64) { return h.Before.Disk, h.After.Disk })
-		addIfKnown("Busiest uplink", func(h *api.PlannedHost) (_, _ *float64) { return h.Before.Network, h.After.Network })
-		return t
-	}
-
-	t.Note = "A peak is the highest demand of the host's guests in the last week, at present and in the next day's forecast, wherever they ran."
-	for r, head := range []string{"CPU peak", "Memory peak", "Disk peak", "Uplink peak"} {
-		addIfKnown(head, func(h *api.PlannedHost) (_, _ *float64) {
-			if peak := listPeaks(h)[r]; peak != nil {
-				return &peak.Before, &peak.After
-			}
-			return nil, nil
-		})
-	}
 	return t
 }
+
+func describePeakChange(peak api.PeakChange) string { return describeShares(&peak.Before, &peak.After) }
 
 func describePair(before, after string) string {
 	if before == after {

@@ -97,25 +97,42 @@ func (o *Overview) addCrowdingSteps(c *api.Capacity) {
 	}
 }
 
+// recoveryFault is what HA may do wrong after the failure of a host.
+type recoveryFault struct {
+	failedHost, guest, chosenHost, problem string
+}
+
+var (
+	recoveryFaultColumns = Columns[recoveryFault]{
+		{Head: "Failed host", Cell: func(f recoveryFault) string { return f.failedHost }},
+		{Head: "Guest", Cell: func(f recoveryFault) string { return f.guest }},
+		{Head: "HA may choose", Cell: func(f recoveryFault) string { return cmp.Or(f.chosenHost, "no node") }},
+		{Head: "Problem", Cell: func(f recoveryFault) string { return f.problem }},
+	}
+
+	commandColumns = Columns[string]{
+		{Head: "Run in this order, on any node", Cell: func(command string) string { return command }},
+	}
+)
+
 // addRecoveryTables lists what HA may do wrong after a failure, and the commands that the next steps leave out.
 func (r *Report) addRecoveryTables(c *api.Capacity, rows int) {
-	faults := Table{Title: "Recovery by HA", Head: []string{"Failed host", "Guest", "HA may choose", "Problem"}}
+	var faults []recoveryFault
+
 	for _, l := range c.Hosts {
 		for _, g := range l.Endangered {
-			faults.addRow("", l.Name, g.Name, cmp.Or(g.Host, "no node"), g.Reason)
+			faults = append(faults, recoveryFault{l.Name, g.Name, g.Host, g.Reason})
 		}
+
 		if o := l.Overfilled; o != nil {
-			faults.addRow("", l.Name, "several", o.Host, describeShortage(o))
+			faults = append(faults, recoveryFault{l.Name, "several", o.Host, describeShortage(o)})
 		}
 	}
 
-	commands := Table{Title: "Commands of the next steps", Head: []string{"Run in this order, on any node"}}
-	for _, command := range ListUnquotedCommands(c) {
-		commands.addRow("", command)
-	}
+	commands := ListUnquotedCommands(c)
 
-	r.addTables(rows, faults)
-	r.addTables(len(commands.Rows), commands)
+	r.addTables(rows, recoveryFaultColumns.Tabulate(faults, GapsInVerdict).WithTitle("Recovery by HA"))
+	r.addTables(len(commands), commandColumns.Tabulate(commands, NoGaps).WithTitle("Commands of the next steps"))
 }
 
 // ExplainRecovery has a sentence for each thing that HA may do wrong after a failure.

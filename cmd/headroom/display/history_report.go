@@ -77,7 +77,7 @@ func NewReport(r *api.ClusterReport, capacity *api.Capacity, rows int) Report {
 	out.addRecoveryTables(capacity, rows)
 	out.addTables(rows, TabulateRecord(capacity.PastWeeks))
 	out.addTables(rows, TabulateFailureIncidents(a.Failures), tabulateReportedIncidents(a.Incidents, true))
-	out.addTables(rows, tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(slowed), tabulateWaits(waited))
+	out.addTables(rows, tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations, GapsInVerdict), tabulateSlowed(slowed), tabulateWaits(waited))
 	out.addTables(rows, tabulateSizes(a, "90 days")...)
 	out.labelGuests(r.Guests)
 	return out

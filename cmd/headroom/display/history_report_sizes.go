@@ -79,37 +79,74 @@ func (r *Report) addUnjudged(a *api.Assessment) {
 	addReason(api.UnjudgedPageCache, "the platform counts the page cache as used")
 }
 
+var (
+	sizedName = Column[api.SizedVM]{
+		Head:    "VM",
+		Cell:    func(vm api.SizedVM) string { return vm.Name },
+		Subject: func(vm api.SizedVM) Subject { return Subject{VM: vm.VM} },
+	}
+	sizedSize = Column[api.SizedVM]{
+		Head: "Size",
+		Cell: func(vm api.SizedVM) string { return describeSize(vm.VCPUs, vm.MemoryMiB) },
+	}
+	sizedHistory = Column[api.SizedVM]{
+		Head: "History",
+		Cell: func(vm api.SizedVM) string { return describeDays(vm.Days) },
+	}
+
+	undersizedColumns = Columns[api.SizedVM]{
+		sizedName,
+		sizedSize,
+		{Head: "Evidence", Cell: func(vm api.SizedVM) string { return strings.Join(listSizeEvidence(vm), "; ") }},
+		sizedHistory,
+	}
+
+	idleColumns = Columns[api.SizedVM]{
+		sizedName,
+		sizedSize,
+		{Head: "Mean CPU use", Cell: func(vm api.SizedVM) string { return units.FormatCores(vm.Cores) + " vCPUs" }},
+		{Head: "Mean traffic", Cell: func(vm api.SizedVM) string { return units.FormatRate(vm.NetworkBps) }},
+		sizedHistory,
+	}
+
+	oversizedColumns = Columns[api.OversizedVM]{
+		{
+			Head:    "VM",
+			Cell:    func(vm api.OversizedVM) string { return vm.Name },
+			Subject: func(vm api.OversizedVM) Subject { return Subject{VM: vm.VM} },
+		},
+		{Head: "Size", Cell: func(vm api.OversizedVM) string { return describeSize(vm.VCPUs, vm.MemoryMiB) }},
+		{Head: "Peak use", Cell: describePeakUse},
+		{
+			Head: "Suggested size",
+			Cell: func(vm api.OversizedVM) string { return describeSize(vm.SuggestedVCPUs, vm.SuggestedMiB) },
+		},
+		{Head: "History", Cell: func(vm api.OversizedVM) string { return describeDays(vm.Days) }},
+	}
+)
+
 // tabulateSizes takes how far back the peaks reach.
 func tabulateSizes(a *api.Assessment, period string) []Table {
-	under := Table{Title: "Undersized VMs", Head: []string{"VM", "Size", "Evidence", "History"}}
-	for _, vm := range a.Undersized {
-		under.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), strings.Join(listSizeEvidence(vm), "; "), describeDays(vm.Days))
-	}
-
-	over := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},
-		Note: "The suggestion is the peak of up to " + period + " plus 30 %. It does not cover rarer peaks."}
-	for _, vm := range a.Oversized {
-		peak := units.FormatCores(vm.PeakCores) + " vCPUs"
-		if vm.PeakMiB != nil {
-			peak += ", " + units.FormatSize(*vm.PeakMiB)
-		}
-		over.addRow(vm.VM, vm.Name, describeSize(vm.VCPUs, vm.MemoryMiB), peak, describeSize(vm.SuggestedVCPUs, vm.SuggestedMiB), describeDays(vm.Days))
-	}
-
-	idle := Table{Title: "Idle VMs", Head: []string{"VM", "Size", "Mean CPU use", "Mean traffic", "History"}}
-	for _, vm := range a.Idle {
-		idle.addRow(
-			vm.VM,
-			vm.Name,
-			describeSize(vm.VCPUs, vm.MemoryMiB),
-			units.FormatCores(vm.Cores)+" vCPUs",
-			units.FormatRate(vm.NetworkBps),
-			describeDays(vm.Days),
-		)
-	}
-
 	_, _, growing := a.ListGuests()
-	return []Table{tabulateGrowing(growing), under, over, idle}
+
+	oversized := oversizedColumns.Tabulate(a.Oversized, GapsInVerdict).WithTitle("Oversized VMs")
+	oversized.Note = "The suggestion is the peak of up to " + period + " plus 30 %. It does not cover rarer peaks."
+
+	return []Table{
+		growingColumns.Tabulate(growing, GapsInVerdict).WithTitle("VMs whose memory use grows"),
+		undersizedColumns.Tabulate(a.Undersized, GapsInVerdict).WithTitle("Undersized VMs"),
+		oversized,
+		idleColumns.Tabulate(a.Idle, GapsInVerdict).WithTitle("Idle VMs"),
+	}
+}
+
+func describePeakUse(vm api.OversizedVM) string {
+	peak := units.FormatCores(vm.PeakCores) + " vCPUs"
+	if vm.PeakMiB != nil {
+		peak += ", " + units.FormatSize(*vm.PeakMiB)
+	}
+
+	return peak
 }
 
 func describeSize(vcpus int, memoryMiB float64) string {

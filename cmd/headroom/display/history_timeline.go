@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -98,13 +99,21 @@ func NameOrigin(s api.Segment) string {
 	return "(no data)"
 }
 
+var pastMigrationColumns = Columns[api.PastMigration]{
+	{
+		Head:    "VM",
+		Cell:    func(m api.PastMigration) string { return m.VMName },
+		Subject: func(m api.PastMigration) Subject { return Subject{VM: m.VM} },
+	},
+	{Head: "Time", Cell: func(m api.PastMigration) string { return Minute(m.Started) }},
+	{Head: "From", Cell: func(m api.PastMigration) string { return m.From }},
+	{Head: "To", Cell: func(m api.PastMigration) string { return m.To }},
+	{Head: "Cause", Cell: func(m api.PastMigration) string { return describeMigrationCause(&m) }},
+}
+
 // TabulateMigrations lists migrations in the given order.
-func TabulateMigrations(migrations []api.PastMigration) Table {
-	t := Table{Title: "Migrations", Head: []string{"VM", "Time", "From", "To", "Cause"}}
-	for _, m := range migrations {
-		t.addRow(m.VM, m.VMName, Minute(m.Started), m.From, m.To, describeMigrationCause(&m))
-	}
-	return t
+func TabulateMigrations(migrations []api.PastMigration, gaps Gaps) Table {
+	return pastMigrationColumns.Tabulate(migrations, gaps).WithTitle("Migrations")
 }
 
 func describeMigrationCause(m *api.PastMigration) string {
@@ -120,3 +129,14 @@ func describeMigrationCause(m *api.PastMigration) string {
 	}
 	return cause
 }
+
+var purposeNames = map[api.Purpose]string{
+	"": "unrecorded cause", "manual": "operator's request", "return": "return after a drain", "sleep": "power saving",
+	"follow": "affinity group", "rule": "placement rule", "memory": "memory shortage", "make-room": "freeing capacity",
+	"space":      "storage space",
+	"preference": "restoring a preference",
+	"balance":    "load balancing",
+}
+
+// NamePurpose returns the cause of a migration in an administrator's words.
+func NamePurpose(p api.Purpose) string { return cmp.Or(purposeNames[p], string(p)) }

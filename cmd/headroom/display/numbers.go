@@ -59,7 +59,7 @@ func Count(n int, noun string) string { return units.Count(n, noun) }
 func formatTenths(v float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0") }
 
 // IfKnown formats a number that may not be known.
-func IfKnown(v *float64, format func(float64) string) string {
+func IfKnown[T any](v *T, format func(T) string) string {
 	if v == nil {
 		return Absent
 	}

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 )
 
 const agentPorts = "7946 (TCP and UDP) and 7947 (TCP)"
@@ -16,14 +17,7 @@ const agentPorts = "7946 (TCP and UDP) and 7947 (TCP)"
 // Describe writes the plan for the administrator who is to confirm it.
 func (p Plan) Describe(out io.Writer, programVersion string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	cli.WriteRow(w, "HOST", "ADDRESS", "CHANGES")
-	for _, h := range p.Hosts {
-		var steps []string
-		for _, step := range h.Steps {
-			steps = append(steps, h.describeStep(step))
-		}
-		cli.WriteRow(w, h.Name, h.Address.Addr().String(), cmp.Or(strings.Join(steps, ", "), "none"))
-	}
+	cli.WriteTable(w, planColumns.Tabulate(p.Hosts, display.NoGaps))
 	cli.WriteRow(w)
 	for _, h := range p.Hosts {
 		for _, note := range h.listNotes() {
@@ -101,4 +95,19 @@ func (h HostPlan) listNotes() (notes []string) {
 		notes = append(notes, "no longer uses "+h.host.settings.Mesh.Bind+" afterwards.")
 	}
 	return notes
+}
+
+var planColumns = display.Columns[HostPlan]{
+	{Head: "HOST", Cell: func(h HostPlan) string { return h.Name }},
+	{Head: "ADDRESS", Cell: func(h HostPlan) string { return h.Address.Addr().String() }},
+	{Head: "CHANGES", Cell: func(h HostPlan) string { return joinSteps(h.Steps, h.describeStep) }},
+}
+
+func joinSteps(steps []Step, describe func(Step) string) string {
+	var texts []string
+	for _, step := range steps {
+		texts = append(texts, describe(step))
+	}
+
+	return cmp.Or(strings.Join(texts, ", "), "none")
 }

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 )
 
 // The steps of a removal, in their order.
@@ -107,16 +107,7 @@ func (r Removal) HasChanges() bool {
 // Describe writes the plan for the administrator who is to confirm it.
 func (r Removal) Describe(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	cli.WriteRow(w, "HOST", "CHANGES")
-	usesTokens := false
-	for _, h := range r.Hosts {
-		var steps []string
-		for _, step := range h.Steps {
-			steps = append(steps, removalTexts[step])
-		}
-		cli.WriteRow(w, h.Name, cmp.Or(strings.Join(steps, ", "), "none"))
-		usesTokens = usesTokens || h.host.usesTokens
-	}
+	cli.WriteTable(w, removalColumns.Tabulate(r.Hosts, display.NoGaps))
 
 	cli.WriteRow(w)
 	cli.WriteRow(w, "All guests keep running where they are.")
@@ -125,7 +116,7 @@ func (r Removal) Describe(out io.Writer) error {
 	} else {
 		cli.WriteRow(w, "The settings and the history stay in /etc/headroom and /var/lib/headroom; --purge deletes them.")
 	}
-	if usesTokens {
+	if slices.ContainsFunc(r.Hosts, func(h HostRemoval) bool { return h.host.usesTokens }) {
 		cli.WriteRow(w, tokenRemovalExplanation)
 	}
 	if len(r.Remaining) > 0 {
@@ -133,3 +124,10 @@ func (r Removal) Describe(out io.Writer) error {
 	}
 	return w.Flush()
 }
+
+var removalColumns = display.Columns[HostRemoval]{
+	{Head: "HOST", Cell: func(h HostRemoval) string { return h.Name }},
+	{Head: "CHANGES", Cell: func(h HostRemoval) string { return joinSteps(h.Steps, describeRemovalStep) }},
+}
+
+func describeRemovalStep(step Step) string { return removalTexts[step] }

@@ -166,10 +166,16 @@ func backtestTable(w *tabwriter.Writer, r backtestReport) {
 	cli.WriteRow(w, "Data:", fmt.Sprintf("%s, %d samples of %s, %d missing; forecasts of %d steps of %s", r.Source, r.Samples,
 		time.Duration(r.SampleS*float64(time.Second)), r.Missing, r.Horizon, time.Duration(r.StepS*float64(time.Second))))
 	cli.WriteRow(w)
-	cli.WriteRow(w, "METHOD", "MASE", "RMSE", "PINBALL", "PINBALL-P95", "BELOW-P95", "PEAK-PINBALL-P95", "PEAK-BELOW-P95")
-	for _, m := range r.Methods {
-		cli.WriteRow(w, m.Name, display.Optional(m.MASE, "%.3f"), display.Optional(m.RMSE, "%.4g"),
-			display.Optional(m.Pinball, "%.4g"), display.Optional(m.Pinball95, "%.4g"),
-			display.Optional(m.Coverage95, "%.3f"), display.Optional(m.PeakPin95, "%.4g"), display.Optional(m.PeakCoverage, "%.3f"))
-	}
+	cli.WriteTable(w, scoreColumns.Tabulate(r.Methods, display.NoGaps))
+}
+
+var scoreColumns = display.Columns[backtestScore]{
+	{Head: "METHOD", Cell: func(m backtestScore) string { return m.Name }},
+	{Head: "MASE", Cell: func(m backtestScore) string { return display.Optional(m.MASE, "%.3f") }},
+	{Head: "RMSE", Cell: func(m backtestScore) string { return display.Optional(m.RMSE, "%.4g") }},
+	{Head: "PINBALL", Cell: func(m backtestScore) string { return display.Optional(m.Pinball, "%.4g") }},
+	{Head: "PINBALL-P95", Cell: func(m backtestScore) string { return display.Optional(m.Pinball95, "%.4g") }},
+	{Head: "BELOW-P95", Cell: func(m backtestScore) string { return display.Optional(m.Coverage95, "%.3f") }},
+	{Head: "PEAK-PINBALL-P95", Cell: func(m backtestScore) string { return display.Optional(m.PeakPin95, "%.4g") }},
+	{Head: "PEAK-BELOW-P95", Cell: func(m backtestScore) string { return display.Optional(m.PeakCoverage, "%.3f") }},
 }

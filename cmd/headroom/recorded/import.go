@@ -142,11 +142,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 		}
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, "VM", "FROM", "TO", "DAYS-WITH-VALUES", "MEAN("+signal.Unit()+")")
-		for _, v := range list {
-			days := float64(v.Values) * api.ImportStep.Hours() / 24
-			cli.WriteRow(w, v.Name, display.Time(v.From), display.Time(v.To), fmt.Sprintf("%.1f", days), fmt.Sprintf("%.2f", v.Mean))
-		}
+		cli.WriteTable(w, listImportColumns(signal.Unit()).Tabulate(list, display.NoGaps))
 		if len(history.others) > 0 {
 			cli.WriteRow(w, "Skipped series: "+history.describeOthers())
 		}
@@ -154,4 +150,16 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 			cli.WriteRow(w, "Nothing has been imported yet: run this again without --dry-run.")
 		}
 	})
+}
+
+func listImportColumns(unit string) display.Columns[importedVM] {
+	countDays := func(v importedVM) float64 { return float64(v.Values) * api.ImportStep.Hours() / 24 }
+
+	return display.Columns[importedVM]{
+		{Head: "VM", Cell: func(v importedVM) string { return v.Name }},
+		{Head: "FROM", Cell: func(v importedVM) string { return display.Time(v.From) }},
+		{Head: "TO", Cell: func(v importedVM) string { return display.Time(v.To) }},
+		{Head: "DAYS-WITH-VALUES", Cell: func(v importedVM) string { return fmt.Sprintf("%.1f", countDays(v)) }},
+		{Head: "MEAN(" + unit + ")", Cell: func(v importedVM) string { return fmt.Sprintf("%.2f", v.Mean) }},
+	}
 }

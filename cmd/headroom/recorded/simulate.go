@@ -19,6 +19,7 @@ import (
 	"golang.org/x/term"
 
 	"headroom/cmd/headroom/cli"
+	"headroom/cmd/headroom/display"
 	"headroom/internal/units"
 	"headroom/planner/simulate"
 )
@@ -290,22 +291,32 @@ var simulateColumns = []string{"policy", "contention_core_seconds", "non_cpu_con
 	"migrations", "migrated_gib", "blackout_s", "unhelpful_moves", "ping_pongs",
 	"energy_kwh", "slatah_percent", "pdm_percent", "slav_percent", "move_loss_core_seconds", "cpu_gap_points", "memory_gap_points"}
 
-func simulateRow(r *simulate.Result) []string {
-	f := func(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }
-	return []string{r.Policy, f(r.Contention, 1), f(r.NonCPUContention, 1), strconv.Itoa(r.Migrations),
-		f(r.MigratedGiB, 1), f(r.BlackoutS, 1), strconv.Itoa(r.UnhelpfulMoves), strconv.Itoa(r.PingPongs),
-		f(r.EnergyKWh, 2), f(r.SLATAHPercent, 3), f(r.PDMPercent, 4), f(r.SLAVPercent, 5), f(r.MoveLoss, 1), f(r.CPUGap, 0), f(r.MemoryGap, 0)}
+var resultColumns = display.Columns[simulate.Result]{
+	{Head: "POLICY", Cell: func(r simulate.Result) string { return r.Policy }},
+	{Head: "CONTENTION(core-s)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.1f", r.Contention) }},
+	{
+		Head: "DISK+NETWORK(core-s)",
+		Cell: func(r simulate.Result) string { return fmt.Sprintf("%.1f", r.NonCPUContention) },
+	},
+	{Head: "MIGRATIONS", Cell: func(r simulate.Result) string { return strconv.Itoa(r.Migrations) }},
+	{Head: "COPIED(GiB)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.1f", r.MigratedGiB) }},
+	{Head: "DOWNTIME(s)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.1f", r.BlackoutS) }},
+	{Head: "UNHELPFUL", Cell: func(r simulate.Result) string { return strconv.Itoa(r.UnhelpfulMoves) }},
+	{Head: "PING-PONGS", Cell: func(r simulate.Result) string { return strconv.Itoa(r.PingPongs) }},
+	{Head: "ENERGY(kWh)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.2f", r.EnergyKWh) }},
+	{Head: "SLATAH(%)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.3f", r.SLATAHPercent) }},
+	{Head: "PDM(%)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.4f", r.PDMPercent) }},
+	{Head: "SLAV(%)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.5f", r.SLAVPercent) }},
+	{Head: "MIGRATION-LOSS(core-s)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.1f", r.MoveLoss) }},
+	{Head: "CPU-GAP(%)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.0f", r.CPUGap) }},
+	{Head: "MEMORY-GAP(%)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.0f", r.MemoryGap) }},
+	{Head: "LOST(core-s)", Cell: func(r simulate.Result) string { return fmt.Sprintf("%.1f", r.Lost()) }},
 }
 
 func simulateTable(w *tabwriter.Writer, results []simulate.Result, caveat string) {
 	r := &results[0]
 	cli.WriteRow(w, fmt.Sprintf("%s: %d VMs, %d hosts, %d steps, %.0f core-seconds of demand", r.Setup, r.VMs, r.Hosts, r.Steps, r.Demand))
-	cli.WriteRow(w, "POLICY", "CONTENTION(core-s)", "DISK+NETWORK(core-s)", "MIGRATIONS", "COPIED(GiB)",
-		"DOWNTIME(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)",
-		"MIGRATION-LOSS(core-s)", "CPU-GAP(%)", "MEMORY-GAP(%)", "LOST(core-s)")
-	for i := range results {
-		cli.WriteRow(w, append(simulateRow(&results[i]), fmt.Sprintf("%.1f", results[i].Lost()))...)
-	}
+	cli.WriteTable(w, resultColumns.Tabulate(results, display.NoGaps))
 	ours := slices.IndexFunc(results, func(r simulate.Result) bool { return r.Policy == "headroom" })
 	if baseline := findBestBaseline(results); baseline != nil && ours >= 0 {
 		cli.WriteRow(w, "The best of these baselines is "+baseline.Policy+". "+addCaveat(compareWithBaseline(&results[ours], baseline), caveat))
@@ -315,8 +326,8 @@ func simulateTable(w *tabwriter.Writer, results []simulate.Result, caveat string
 func (c *simulateCmd) writeCSV(results []simulate.Result) error {
 	w := csv.NewWriter(c.out)
 	lines := [][]string{append([]string{"seed"}, simulateColumns...)}
-	for i := range results {
-		lines = append(lines, append([]string{strconv.FormatUint(c.seed, 10)}, simulateRow(&results[i])...))
+	for _, row := range resultColumns[:len(simulateColumns)].Tabulate(results, display.NoGaps).Rows {
+		lines = append(lines, append([]string{strconv.FormatUint(c.seed, 10)}, row.Cells...))
 	}
 	if err := w.WriteAll(lines); err != nil {
 		return fmt.Errorf("write: %w", err)

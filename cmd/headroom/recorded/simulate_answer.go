@@ -122,21 +122,48 @@ func compareWithBaseline(ours, baseline *simulate.Result) string {
 	return fmt.Sprintf("%s does better than %s here: headroom loses %.2f times as much.", better.Policy, worse.Policy, max(0.01, ours.Lost()/baseline.Lost()))
 }
 
+// contestant is a policy under the name that the answer gives it.
+type contestant struct {
+	*simulate.Result
+	name string
+}
+
 func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
 	most := max(noticeable, c.withoutMigrations().Lost(), c.ofBestBaseline().Lost(), c.ofHeadroom().Lost())
-	cli.WriteRow(w, "ON "+strings.ToUpper(display.Count(c.withoutMigrations().Hosts, "host")), "LOST", "", "OF DEMAND", "MIGRATIONS", "CPU GAP", "MEMORY GAP")
-	for i, name := range []string{"no migrations", c.ofBestBaseline().Policy, "headroom"} {
-		r, memoryGap := &c[i], display.Absent
-		if r.HasEndedEarly {
-			cli.WriteRow(w, name, "too much", "", "> "+display.Share(enoughShare), display.Absent, display.Absent, display.Absent)
-			continue
-		}
-		if hasMemory {
-			memoryGap = fmt.Sprintf("%.0f %%", r.MemoryGap)
-		}
-		cli.WriteRow(w, name, display.CoreTime(r.Lost()), strings.Repeat("█", int(math.Ceil(barWidth*r.Lost()/most-0.01))),
-			display.Share(r.Lost()/max(noticeable, r.Demand)), strconv.Itoa(r.Migrations), fmt.Sprintf("%.0f %%", r.CPUGap), memoryGap)
+
+	// newColumn takes the cell of a run that has ended early.
+	newColumn := func(head, early string, cell func(contestant) string) display.Column[contestant] {
+		return display.Column[contestant]{Head: head, Cell: func(r contestant) string {
+			if r.HasEndedEarly {
+				return early
+			}
+
+			return cell(r)
+		}}
 	}
+	drawBar := func(r contestant) string { return strings.Repeat("█", int(math.Ceil(barWidth*r.Lost()/most-0.01))) }
+	describeShare := func(r contestant) string { return display.Share(r.Lost() / max(noticeable, r.Demand)) }
+	describeMemoryGap := func(r contestant) string {
+		if !hasMemory {
+			return display.Absent
+		}
+
+		return fmt.Sprintf("%.0f %%", r.MemoryGap)
+	}
+
+	hosts := strings.ToUpper(display.Count(c.withoutMigrations().Hosts, "host"))
+	columns := display.Columns[contestant]{
+		{Head: "ON " + hosts, Cell: func(r contestant) string { return r.name }},
+		newColumn("LOST", "too much", func(r contestant) string { return display.CoreTime(r.Lost()) }),
+		newColumn("", "", drawBar),
+		newColumn("OF DEMAND", "> "+display.Share(enoughShare), describeShare),
+		newColumn("MIGRATIONS", display.Absent, func(r contestant) string { return strconv.Itoa(r.Migrations) }),
+		newColumn("CPU GAP", display.Absent, func(r contestant) string { return fmt.Sprintf("%.0f %%", r.CPUGap) }),
+		newColumn("MEMORY GAP", display.Absent, describeMemoryGap),
+	}
+
+	contestants := []contestant{{&c[0], "no migrations"}, {&c[1], c.ofBestBaseline().Policy}, {&c[2], "headroom"}}
+	cli.WriteTable(w, columns.Tabulate(contestants, display.NoGaps))
 }
 
 // describeEnough says with which of the policies the hosts are enough.

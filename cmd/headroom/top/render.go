@@ -37,23 +37,6 @@ var helpLines = []string{
 	"forecast peak for the next minutes (90th percentile).",
 }
 
-// column is a column of a list.
-type column struct {
-	head  string
-	right bool // numbers
-	least int  // the window's width from which on it is shown
-}
-
-var listColumns = [listCount][]column{
-	hostList: {{head: "HOST"}, {"VMS", true, 60}, {head: "CPU", least: 70}, {"NEED(cores)", true, 40},
-		{"PEAK(P90)", true, 100}, {"VCPUS/CORE", true, 140}, {"MEM USED", true, 50}, {"ALLOC", true, 80},
-		{head: "FREE SLOTS", least: 120}, {head: "STATE"}},
-	vmList: {{head: "VM"}, {head: "HOST", least: 40}, {head: "CPU", least: 70}, {"NEED(cores)", true, 0},
-		{"PEAK(P90)", true, 60}, {"VCPUS", true, 60}, {"MEMORY", true, 80}, {"RESIDENT", true, 100}, {head: "STATE", least: 50}},
-	migrationList: {{head: "TIME"}, {head: "VM"}, {head: "FROM", least: 50}, {head: "TO"}, {head: "HELPED", least: 40}, {head: "WHY", least: 70}},
-	decisionList:  {{head: "TIME"}, {head: "DECISION"}, {head: "REASON", least: 70}},
-}
-
 // render draws the screen: what matters most, a list, and the keys.
 func (s *screen) render() string {
 	if s.width < 20 || s.height < 5 {
@@ -181,11 +164,11 @@ func (s *screen) renderList(which list, lines []line, available int) []string {
 	if len(shown) < len(lines) {
 		head += fmt.Sprintf(" (%d to %d of %d)", first+1, first+len(shown), len(lines))
 	}
-	columns := listColumns[which]
+	columns := headings[which]
 	widths := s.columnWidths(columns, shown)
 	heads := make([]string, len(columns))
 	for i := range columns {
-		heads[i] = columns[i].head
+		heads[i] = columns[i].text
 	}
 	out := []string{s.fit(bold, head), s.fit(faint, "  "+joinCells(columns, widths, heads))}
 	for i, l := range shown {
@@ -204,13 +187,13 @@ func (s *screen) renderList(which list, lines []line, available int) []string {
 }
 
 // columnWidths returns how wide each column must be, or 0 if there is no room for it.
-func (s *screen) columnWidths(columns []column, lines []line) []int {
+func (s *screen) columnWidths(columns []heading, lines []line) []int {
 	widths := make([]int, len(columns))
 	for i, c := range columns {
-		if s.width < c.least {
+		if s.width < c.minWidth {
 			continue
 		}
-		widths[i] = len(c.head)
+		widths[i] = len(c.text)
 		for _, l := range lines {
 			widths[i] = max(widths[i], ansi.StringWidth(printableLine(l.cells[i])))
 		}
@@ -218,7 +201,7 @@ func (s *screen) columnWidths(columns []column, lines []line) []int {
 	return widths
 }
 
-func joinCells(columns []column, widths []int, cells []string) string {
+func joinCells(columns []heading, widths []int, cells []string) string {
 	var b strings.Builder
 	for i, c := range columns {
 		if widths[i] == 0 {
@@ -226,7 +209,7 @@ func joinCells(columns []column, widths []int, cells []string) string {
 		}
 		text := printableLine(cells[i])
 		space := strings.Repeat(" ", max(0, widths[i]-ansi.StringWidth(text)))
-		if c.right {
+		if c.isNumber {
 			text, space = space+text, ""
 		}
 		b.WriteString(text + space + "  ")

@@ -2,14 +2,11 @@ package top
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/display"
-	"headroom/internal/names"
-	"headroom/internal/units"
 )
 
 // list is one of the lists that a terminal can show.
@@ -117,37 +114,22 @@ func (s *screen) hostLines() []line {
 	})
 	var out []line
 	for _, h := range hosts {
-		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", "", "", "", h.StateText}}
-		if v := h.Overview; v != nil {
-			peak := display.Peak(v)
-			l.cells = []string{h.Name, display.GuestCell(v.VMCount, v.ContainerCount), drawBar(v.DemandCores, peak, v.UsableCores),
-				fmt.Sprintf("%s of %s", units.FormatRoughCores(v.DemandCores), units.FormatRoughCores(v.UsableCores)),
-				display.OptionalCores(peak), display.VCPUsPerCore(v.Hardware), display.UsedShare(v.Hardware), display.AllocatedShare(v.MemoryUse),
-				display.Slots(v.Slots[:min(3, len(v.Slots))]), h.StateText}
-		}
-		out = append(out, l)
+		out = append(out, line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: listCells(hostColumns, h)})
 	}
 	return out
 }
 
 func (s *screen) vmLines() []line {
 	list := slices.DeleteFunc(display.ListVMs(s.cluster), func(vm display.PlacedVM) bool { return s.onlyHost != "" && s.onlyHost != vm.Host })
-	slices.SortStableFunc(list, func(a, b display.PlacedVM) int {
-		switch s.sortBy {
-		case sortName:
-			return cmp.Compare(a.Name, b.Name)
-		case sortDemand:
-			return cmp.Compare(valueOf(b.DemandCores), valueOf(a.DemandCores))
-		}
-		return cmp.Compare(display.BusyPercent(&b.OverviewVM), display.BusyPercent(&a.OverviewVM))
-	})
+	orders := [sortCount]func(a, b display.PlacedVM) int{
+		sortNeed:   display.CompareBusy,
+		sortName:   display.VMNameColumn.Compare,
+		sortDemand: display.VMDemandColumn.Compare,
+	}
+	slices.SortStableFunc(list, orders[s.sortBy])
 	out := make([]line, len(list))
 	for i, vm := range list {
-		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
-			cells: []string{display.GuestName(display.LabelGuest(vm.Name, names.FindVMID(vm.Reference)), vm.IsContainer), vm.Host,
-				drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
-				display.OptionalCores(vm.DemandCores), display.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), units.FormatSize(vm.MemoryMiB),
-				display.OptionalMemory(vm.RSSMiB), describeVMState(&vm.OverviewVM)}}
+		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name, cells: listCells(vmColumns, vm)}
 	}
 	return out
 }
@@ -163,7 +145,7 @@ func (s *screen) migrationLines(most int) []line {
 	var out []line
 	for _, m := range display.ListMigrations(s.cluster, s.now, most) {
 		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == display.Bad,
-			cells: []string{display.Clock(m.At, s.now), m.VM, m.From, m.To, m.Effect.Word, m.Why}}
+			cells: listCells(listMigrationColumns(s.now), m)}
 		if m.Migration != nil {
 			l.decision = m.Migration.DecisionID
 		}
@@ -176,12 +158,8 @@ func (s *screen) decisionLines() []line {
 	var out []line
 	for i := range s.decisions {
 		d := &s.decisions[i]
-		title := display.TitleOf(d)
-		if d.Answer != "" {
-			title += " (" + d.Answer + ")"
-		}
 		out = append(out, line{key: d.ID, host: s.hostOfDecisions(), vm: d.VMName, decision: d.ID, bad: d.Action == "stuck",
-			cells: []string{display.Clock(d.LastAt, s.now), title, d.Reason}})
+			cells: listCells(listDecisionColumns(s.now), d)})
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -152,22 +153,19 @@ func summariseResults(results []actions.StepResult) string {
 }
 
 func tabulateResults(results []actions.StepResult, renamed map[actions.StepState]string) display.Table {
-	t := display.Table{Head: []string{"VM", "From", "To", "State"}}
-
-	for _, r := range results {
-		state, isRenamed := renamed[r.State]
-		if !isRenamed {
-			state = string(r.State)
-		}
-
+	describeState := func(r actions.StepResult) string {
+		state := cmp.Or(renamed[r.State], string(r.State))
 		if r.Reason != "" {
 			state += ": " + actions.OmitErrorClasses(r.Reason)
 		}
 
-		t.Rows = append(t.Rows, display.Row{Cells: append(listMigrationCells(r.Migration), state)})
+		return state
 	}
 
-	return t
+	columns := display.Embed(func(r actions.StepResult) *api.PlanMove { return &r.Migration }, stepColumns...)
+	columns = append(columns, display.Column[actions.StepResult]{Head: "State", Cell: describeState})
+
+	return columns.Tabulate(results, display.NoGaps)
 }
 
 // applyBody is the question before an approval.
@@ -194,11 +192,12 @@ func (s *Server) askApproval(r *http.Request, fields url.Values) (question, erro
 	}
 
 	q := question{confirmation: &body.confirmation}
-	body.Back, body.Steps.Head = "/plan", []string{"VM", "From", "To"}
+	body.Back = "/plan"
 
 	migrations = keepOpenSteps(migrations, &c)
+	body.Steps = stepColumns.Tabulate(migrations, display.NoGaps)
+
 	for _, m := range migrations {
-		body.Steps.Rows = append(body.Steps.Rows, display.Row{Cells: listMigrationCells(m)})
 		q.facts = append(q.facts, m.VMs[0].ID+" to "+m.To.ID)
 	}
 

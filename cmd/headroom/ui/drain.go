@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/actions"
@@ -57,17 +56,17 @@ func previewDrain(ctx context.Context, client *api.Client, a actions.Arguments) 
 	if err != nil {
 		return &drainPreview{Summary: "The plan is not available: " + actions.DescribeError(err) + "."}
 	}
-	p := &drainPreview{Fits: plan.Fits, Table: display.Table{Head: []string{"VM", "To", "Copy", "Note"}}}
+	moves := slices.Clone(plan.Moves)
+	for i, m := range moves {
+		if m.To == "" && !m.HasTimedOut {
+			moves[i].To = "(stays)"
+		}
+	}
+
+	p := &drainPreview{Fits: plan.Fits, Table: display.DrainColumns.Tabulate(moves, display.DescribeMissing(plan.Silent))}
 	leaving := 0
 	p.facts = append(p.facts, fmt.Sprint("fits=", plan.Fits))
 	for _, m := range plan.Moves {
-		note := strings.Trim(m.Reason+"; "+m.Note, "; ")
-		to := cmp.Or(m.To, "(stays)")
-		if m.HasTimedOut {
-			to = display.Absent
-		}
-		p.Table.Rows = append(p.Table.Rows, display.Row{Cells: []string{m.Name, to, display.OptionalSeconds(m.CopyS), note},
-			Guests: []api.PlanName{{ID: m.VM, Name: m.Name}}})
 		if m.To != "" {
 			leaving++
 			p.destinations = append(p.destinations, m.VM+" to "+m.To)
@@ -83,6 +82,6 @@ func previewDrain(ctx context.Context, client *api.Client, a actions.Arguments) 
 	if plan.Others != nil {
 		p.Notes = append(p.Notes, "Shut-off guests and containers stay on the host. `headroom drain --dry-run` lists them.")
 	}
-	p.Notes = slices.Concat(p.Notes, plan.Explain(), display.DescribeMissing(plan.Silent))
+	p.Notes = append(p.Notes, plan.Explain()...)
 	return p
 }

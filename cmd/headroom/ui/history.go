@@ -27,7 +27,7 @@ func rowLink(row display.Row) string {
 	case row.VM == "":
 		return ""
 	case row.IsIncident:
-		return incidentLink(row)
+		return incidentLink(row.Subject)
 	case !row.At.IsZero():
 		return diagnosisLink(row.VM, row.At.Add(-within), row.At.Add(within))
 	case !row.Period.From.IsZero():
@@ -89,7 +89,7 @@ func (s *Server) frameTimeline(r *http.Request, title string, body historyBody, 
 
 func newHistoryBody(t *api.Timeline, picker periodPicker) historyBody {
 	return historyBody{Name: t.Name, IsHost: t.IsHost, Picker: picker, Charts: drawTimeline(t),
-		Migrations: display.TabulateMigrations(t.Migrations), Missing: display.DescribeMissing(t.Missing)}
+		Migrations: display.TabulateMigrations(t.Migrations, display.GapsInVerdict), Missing: display.DescribeMissing(t.Missing)}
 }
 
 // frameHistory puts the frame around a page of the section History.
@@ -147,13 +147,12 @@ func (s *Server) showDiagnosis(r *http.Request) (page, error) {
 
 // consumersBody is the page that lists what the VMs have used.
 type consumersBody struct {
-	Host    string // empty: of all hosts
-	Hosts   []api.ClusterHost
-	Picker  periodPicker
-	Sorts   []tab
-	Table   display.Table
-	Pager   pager
-	Missing []string
+	Host   string // empty: of all hosts
+	Hosts  []api.ClusterHost
+	Picker periodPicker
+	Sorts  []tab
+	Table  display.Table
+	Pager  pager
 }
 
 func (s *Server) showConsumers(r *http.Request) (page, error) {
@@ -172,10 +171,10 @@ func (s *Server) showConsumers(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	body := &consumersBody{Host: query.Get("host"), Picker: newPeriodPicker("/history", query, period),
-		Sorts: listSortTabs(query, display.SortKeys, key), Missing: display.DescribeMissing(list.Missing)}
+		Sorts: listSortTabs(query, display.SortKeys, key)}
 	vms := slices.DeleteFunc(guests, func(c api.Consumer) bool { return body.Host != "" && !slices.Contains(c.Hosts, body.Host) })
 	vms, body.Pager = cutPage(vms, query)
-	body.Table = display.TabulateConsumers(vms)
+	body.Table = display.TabulateConsumers(vms, display.DescribeMissing(list.Missing))
 	linkToPeriod(period, body.Table)
 	p, err := s.frameHistory(r, page{name: "consumers", Title: "History", Body: body})
 	if err == nil {

@@ -51,8 +51,8 @@ type incidentLine struct {
 	IsOngoing              bool
 }
 
-// incidentLink leads to the diagnosis of a row of display.TabulateIncidents.
-func incidentLink(row display.Row) string {
+// incidentLink leads to the diagnosis of an incident.
+func incidentLink(row display.Subject) string {
 	const margin = 10 * time.Minute
 	from := row.Period.From.Add(-margin)
 	length := min(row.Period.To.Sub(from)+margin, api.MaxDiagnosis/2)
@@ -82,10 +82,10 @@ func (s *Server) awaitIncidents(ctx context.Context, a *answer[api.IncidentList]
 	v.Failures = display.TabulateFailureIncidents(list.Failures)
 	shown := list.Incidents[:min(lines, len(list.Incidents))]
 	v.More = len(list.Incidents) - len(shown)
-	for i, row := range display.TabulateIncidents(shown, guest).Rows {
+	for i := range shown {
 		incident := &shown[i]
 		line := incidentLine{When: incident.From.Local().Format(readingTime), Text: verdict.DescribeIncidentOf(incident, guest),
-			Link: incidentLink(row), IsOngoing: incident.IsOngoing}
+			Link: incidentLink(display.AboutIncident(incident, guest)), IsOngoing: incident.IsOngoing}
 		if s.assessment == nil {
 			line.Response = "No migration was made or advised."
 		}
@@ -130,7 +130,7 @@ func (s *Server) showIncidents(r *http.Request) (page, error) {
 
 	var shown []api.ClusterIncident
 	shown, body.Pager = cutPage(body.list.Incidents, query)
-	body.Table = display.TabulateIncidents(shown, "")
+	body.Table = display.TabulateIncidents(shown, "", display.GapsInVerdict)
 	body.Method = "An incident is a period in which guests lost 5 % of their time or more, in steps of five minutes. " +
 		"A guest at its own limit does not count."
 

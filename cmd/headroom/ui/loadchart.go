@@ -116,7 +116,7 @@ func drawLoad(loads *api.Loads, item *api.Load, curve *api.LoadCurve, incidents 
 		incident := &incidents[i]
 		if incident.Resource == curve.Resource && incident.To.After(d.axis.From) {
 			b := d.newBand(incident.From, incident.To, verdict.DescribeIncidentOf(incident, item.Name))
-			b.Width, b.Link = max(b.Width, minBandWidth), incidentLink(display.TabulateIncidents(incidents[i:i+1], item.Name).Rows[0])
+			b.Width, b.Link = max(b.Width, minBandWidth), incidentLink(display.AboutIncident(&incidents[i], item.Name))
 			c.Incidents = append(c.Incidents, b)
 		}
 	}

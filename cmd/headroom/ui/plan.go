@@ -20,12 +20,18 @@ type planBody struct {
 	Progress progress
 }
 
-func listMigrationCells(m api.PlanMove) []string {
-	vms := display.NameVMs(m)
+var stepColumns = display.Columns[api.PlanMove]{
+	{Head: "VM", Cell: describeStepGuests},
+	{Head: "From", Cell: func(m api.PlanMove) string { return m.From.Name }},
+	{Head: "To", Cell: func(m api.PlanMove) string { return m.To.Name }},
+}
+
+func describeStepGuests(m api.PlanMove) string {
 	if m.CopiesDisks {
-		vms += " (copies local disks)"
+		return display.NameVMs(m) + " (copies local disks)"
 	}
-	return []string{vms, m.From.Name, m.To.Name}
+
+	return display.NameVMs(m)
 }
 
 func (s *Server) showPlan(r *http.Request) (page, error) {

@@ -23,10 +23,7 @@ var templateFuncs = template.FuncMap{
 	"hostLink": hostLink, "decisionLink": decisionLink,
 	"fates": display.TabulateFates, "countFates": display.SummariseFates,
 	"lostGuests": display.TabulateFailure, "countStates": display.SummariseStates,
-	"untitled": func(t display.Table) display.Table {
-		t.Title = ""
-		return t
-	},
+	"untitled":        func(t display.Table) display.Table { return t.WithTitle("") },
 	"explainRecovery": display.ExplainRecovery, "vcpusPerCore": display.VCPUsPerCore,
 	"millis": func(v *float64) string {
 		if v == nil {

@@ -11,15 +11,14 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/display"
-	"headroom/internal/names"
 	"headroom/internal/verdict"
 )
 
 // vmLine is a VM in a list.
 type vmLine struct {
-	api.OverviewVM
-	Host, Link string
-	Share      float64 // of its virtual CPUs that it needs, in percent
+	display.PlacedVM
+	Link  string
+	Share float64 // of its virtual CPUs that it needs, in percent
 	// Slowed is what it has lost in recent incidents.
 	Slowed api.SlowedGuest
 	// LacksIncidents is true if there may be more than Slowed has.
@@ -107,26 +106,17 @@ var (
 	vmSortKeys = []string{"worst", "busy", "lost", "cpu", "wait", "memory", "name"}
 	vmOrders   = map[string]func(a, b vmLine) int{
 		"worst":  compareWorst,
-		"busy":   func(a, b vmLine) int { return cmp.Compare(b.Share, a.Share) },
-		"lost":   func(a, b vmLine) int { return compareKnown(findTotalLoss(b.Loss), findTotalLoss(a.Loss)) },
-		"cpu":    func(a, b vmLine) int { return compareKnown(b.DemandCores, a.DemandCores) },
-		"wait":   func(a, b vmLine) int { return compareKnown(b.WaitCores, a.WaitCores) },
-		"memory": func(a, b vmLine) int { return cmp.Compare(b.MemoryMiB, a.MemoryMiB) },
-		"name":   func(a, b vmLine) int { return names.Compare(a.Name, b.Name) },
+		"busy":   orderLines(display.CompareBusy),
+		"lost":   display.LargestFirst(func(l vmLine) *float64 { return display.FindTotalLoss(l.Loss) }),
+		"cpu":    orderLines(display.VMDemandColumn.Compare),
+		"wait":   display.LargestFirst(func(l vmLine) *float64 { return l.WaitCores }),
+		"memory": orderLines(display.VMMemoryColumn.Compare),
+		"name":   orderLines(display.VMNameColumn.Compare),
 	}
 )
 
-func findTotalLoss(loss *api.LostTime) *float64 {
-	if loss == nil {
-		return nil
-	}
-	return &loss.Total
-}
-
-// compareKnown treats an unknown value as the smallest.
-func compareKnown(a, b *float64) int {
-	unknown := -1.0
-	return cmp.Compare(*cmp.Or(a, &unknown), *cmp.Or(b, &unknown))
+func orderLines(compare func(a, b display.PlacedVM) int) func(a, b vmLine) int {
+	return func(a, b vmLine) int { return compare(a.PlacedVM, b.PlacedVM) }
 }
 
 // describeUnlisted names the hosts whose VMs are not all in their overview.
