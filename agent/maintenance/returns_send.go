@@ -32,6 +32,9 @@ const (
 // ErrBusy is wrapped by an error of Options.StartMigration if a job of the guest has begun since the last inventory.
 var ErrBusy = errors.New("waits until this ends")
 
+// ErrChanged is wrapped by such an error if the guest's needs are no longer those that the hosts were asked about.
+var ErrChanged = errors.New("have changed since the other hosts were asked whether they could take it: try again")
+
 // sender is the state of the host that has the VMs.
 type sender struct {
 	mu        sync.Mutex // held while a request is answered
@@ -172,7 +175,7 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 	}
 	vm.DeletesSource = s.isApproved(vm, r.asker) && s.sender.approvals[r.asker].deletesSource
 	err = s.opts.StartMigration(ctx, *vm, to, planner.CauseReturn)
-	if errors.Is(err, ErrBusy) {
+	if errors.Is(err, ErrBusy) || errors.Is(err, ErrChanged) {
 		return returnAnswer{State: api.ReturnWaits, Reason: err.Error()}, nil
 	}
 	s.sender.attempts[r.vm] = attempt{at: now, count: s.sender.attempts[r.vm].count + 1, isReported: err != nil}

@@ -82,10 +82,7 @@ func checkSameNeeds(asked *planner.VM, now planner.VM) error {
 	hasSameDevices := before.Memory == now.Memory && reflect.DeepEqual(before.Requirements, now.Requirements)
 	hasSameRules := reflect.DeepEqual(before.Policy, now.Policy) && reflect.DeepEqual(before.Backup, now.Backup)
 	if !hasSameDevices || !hasSameRules {
-		return fmt.Errorf(
-			"the devices or rules of %s have changed since the other hosts were asked whether they could take it: try again",
-			asked.Name,
-		)
+		return fmt.Errorf("the devices or rules of %s %w", asked.Name, maintenance.ErrChanged)
 	}
 
 	return nil

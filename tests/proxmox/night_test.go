@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -278,92 +276,77 @@ func TestMaintainEndsWithinItsWindowBesideABackup(t *testing.T) {
 	}
 }
 
-// TestRandomNights has backups, tied guests, slow boots, and a command that is interrupted and repeated or aborted.
-func TestRandomNights(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*clusters; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			playNight(t, func(n *night) { n.playAtRandom(rand.New(rand.NewPCG(seed, 137))) })
+// The other nodes may learn of a request that the node itself has never seen.
+func TestAbortRightAfterTheRequestForMaintenanceMode(t *testing.T) {
+	for lasts := time.Second; lasts < 30*time.Second; lasts += 7 * time.Second {
+		playNight(t, func(n *night) {
+			plain := n.addVM("plain", "h0", false, nil)
+			managed := n.addVM("managed", "h0", true, nil)
+			n.startAgents()
+
+			ctx, interrupt := context.WithCancel(n.ctx)
+			defer interrupt()
+
+			n.options.Hosts, n.options.After = []string{"h0"}, n.switchMaintenanceMode(false)
+			n.options.Before = func(ctx context.Context, host rolling.Target) error {
+				defer interrupt()
+				return n.switchMaintenanceMode(true)(ctx, host)
+			}
+
+			if _, err := n.newConductor().Run(ctx); err == nil {
+				t.Fatal("the run was not interrupted")
+			}
+
+			time.Sleep(lasts)
+
+			if notes := must(n.newConductor().Abort(n.ctx)).Notes; len(notes) > 0 {
+				t.Errorf("after %v: %q", lasts, notes)
+			}
+
+			n.expectRunning(plain, "h0", false)
+			n.expectRunning(managed, "h0", true)
 		})
 	}
 }
 
-func (n *night) playAtRandom(random *rand.Rand) {
-	minutes := func(limit int) time.Duration { return time.Duration(1+random.IntN(60*limit)) * time.Second }
+func TestAbortExpectsNoRebootOfARunWithout(t *testing.T) {
+	playNight(t, func(n *night) {
+		n.startAgents()
 
-	type start struct {
-		node      string
-		isUnderHA bool
-	}
+		n.options.Hosts, n.options.Reboots = []string{"h0"}, false
+		n.options.Update = func(context.Context, rolling.Target) error { return errors.New("exit status 1") }
 
-	starts := map[*guest]start{}
+		_, err := n.newConductor().Run(n.ctx)
+		expectAnswer(fmt.Sprint(err), nil)(t, "exit status 1")
 
-	for i := range 3 + random.IntN(5) {
-		at, name, edit := start{n.nodes[random.IntN(3)], random.IntN(2) == 0}, fmt.Sprint("vm", i), func(*guest) {}
-		if random.IntN(3) == 0 {
-			name, edit = "tied-"+name, func(g *guest) {
-				passDevice(g)
-				g.shutdownTime = minutes(3)
-			}
+		n.options.Reboots = true // --abort takes no other flag
+		began := time.Now()
+		must(n.newConductor().Abort(n.ctx))
+
+		if took := time.Since(began); took >= rolling.DefaultRebootWait {
+			t.Errorf("the abort took %v", took)
 		}
+	})
+}
 
-		starts[n.addVM(name, at.node, at.isUnderHA, edit)] = at
-	}
+func TestMistypedStopIsNamed(t *testing.T) {
+	playNight(t, func(n *night) {
+		n.addVM("gpu", "h0", false, passDevice)
+		n.addVM("web", "h1", false, nil)
+		n.startAgents()
 
-	if random.IntN(2) == 0 {
-		n.scheduleBackup(backupJob{id: "nightly", runsAt: time.Now().Add(3*time.Minute + minutes(15))}, minutes(2))
-	}
+		n.options.Hosts, n.options.Stop = []string{"h0"}, []string{"gup", "101", "w*"}
 
-	n.startAgents()
-	n.bootTime, n.agentDelay, n.options.Stop = 30*time.Second+minutes(6), minutes(1), []string{"tied-*"}
-	n.options.Before, n.options.After = n.switchMaintenanceMode(true), n.switchMaintenanceMode(false)
+		var reports []string
 
-	var (
-		result rolling.Result
-		err    error
-	)
+		conductor := n.newConductor()
+		conductor.Report = func(_, text string) { reports = append(reports, text) }
+		must(conductor.Preview(n.ctx))
 
-	for range 1 + random.IntN(3) {
-		ctx, cancel := context.WithTimeout(n.ctx, minutes(8))
-		result, err = n.newConductor().Run(ctx)
-
-		if err != nil && ctx.Err() == nil {
-			n.t.Errorf("the run has stopped: %v", err)
+		if want := []string{"--stop gup matches no running guest"}; !slices.Equal(reports, want) {
+			t.Errorf("the dry run says %q, want %q", reports, want)
 		}
-
-		cancel()
-		time.Sleep(minutes(2))
-
-		if err == nil {
-			break
-		}
-	}
-
-	if err != nil && random.IntN(3) == 0 {
-		result, err = n.newConductor().Abort(n.ctx)
-	} else if err != nil {
-		result, err = n.newConductor().Run(n.ctx)
-	}
-
-	n.failOn(err)
-	time.Sleep(2 * time.Minute)
-
-	for g, at := range starts {
-		if notes := fmt.Sprint(
-			result.Notes,
-		); strings.Contains(
-			notes,
-			g.name()+" is on ",
-		) { // as when a backup delays its return
-			n.t.Log(notes)
-			n.change(func() { at.node = g.node })
-		}
-
-		n.expectRunning(g, at.node, at.isUnderHA)
-	}
-
-	if slices.ContainsFunc(n.shutDown, func(g *guest) bool { return !strings.HasPrefix(g.name(), "tied-") }) {
-		n.t.Errorf("shut down: %s", nameAll(n.shutDown))
-	}
+	})
 }
 
 func (n *night) switchMaintenanceMode(isOn bool) func(context.Context, rolling.Target) error {

@@ -54,6 +54,11 @@ func (o *operatorSSH) runRestart(node, script string, out io.Writer) error {
 
 	run := o.runShell(node, []string{script})
 	fmt.Fprint(out, run.output)
+	o.change(func() {
+		for _, harm := range run.harms {
+			o.harms = append(o.harms, harm.Error())
+		}
+	})
 
 	if len(run.started) == 0 {
 		return errors.New("exit status 1")

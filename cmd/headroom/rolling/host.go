@@ -181,7 +181,7 @@ func (c *Conductor) drainAndUpdate(ctx context.Context, h *HostRecord) (api.Roll
 		return "", err
 	}
 	c.record.IsBaselineFinal = true // a run that an earlier release has begun had no baseline
-	h.UpdatedAt, h.Reboot = time.Now(), ""
+	h.UpdatedAt, h.Reboot, h.ExpectsNoReboot = time.Now(), "", !c.Reboots
 	if err := c.setStage(h, api.StageUpdating); err != nil {
 		return "", err
 	}

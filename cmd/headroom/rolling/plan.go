@@ -104,6 +104,7 @@ func (c *Conductor) planHosts(ctx context.Context) Plan {
 	if len(remaining) == 0 {
 		return plan
 	}
+	c.reportUnmatchedStops(ctx)
 	if err := c.checkSettledCluster(ctx, remaining[0]); err != nil {
 		plan.Obstacles = append(plan.Obstacles, err.Error())
 	}

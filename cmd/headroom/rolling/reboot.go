@@ -25,7 +25,7 @@ func (c *Conductor) awaitReboot(ctx context.Context, h *HostRecord) error {
 			return err
 		}
 		isRebooted := hasRebooted(h, &status, time.Since(h.UpdatedAt), time.Since(began))
-		switch wait := c.chooseRebootWait(); {
+		switch wait := c.chooseRebootWait(h); {
 		case isRebooted:
 			c.report(h.Name, "rebooted")
 		case h.Reboot == RebootOrdered:
@@ -46,8 +46,8 @@ func checkNoRebootPending(status *api.Status) error {
 	return nil
 }
 
-func (c *Conductor) chooseRebootWait() time.Duration {
-	if !c.Reboots {
+func (c *Conductor) chooseRebootWait(h *HostRecord) time.Duration {
+	if !c.Reboots || h.ExpectsNoReboot {
 		return 0
 	}
 	return cmp.Or(c.RebootWait, DefaultRebootWait)

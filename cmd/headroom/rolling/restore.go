@@ -40,11 +40,15 @@ func (c *Conductor) restore(ctx context.Context, h *HostRecord) error {
 
 // undoPreparation undoes the changes of the built-in update, runs Options.After, and starts the guests of Options.Stop.
 func (c *Conductor) undoPreparation(ctx context.Context, h *HostRecord) error {
+	wasPrepared := c.After != nil || len(h.Changes) > 0
 	if err := c.undoChanges(ctx, h); err != nil {
 		return err
 	}
 	if err := c.runCommand(ctx, h, "--after", c.After); err != nil {
 		return err
+	}
+	if wasPrepared {
+		h.reopenedAt = time.Now()
 	}
 	return c.startGuests(ctx, h)
 }
@@ -104,6 +108,16 @@ func (c *Conductor) returnVMs(ctx context.Context, h *HostRecord) error {
 	})
 }
 
+// retryReturn first lets a manager work off its requests. HA may enter a maintenance mode that was ended a moment ago,
+// and the host then refuses its own guests.
+func (c *Conductor) retryReturn(ctx context.Context, h *HostRecord) error {
+	const requestTime = time.Minute
+
+	sleep(ctx, time.Until(h.reopenedAt.Add(requestTime)))
+
+	return c.returnVMs(ctx, h)
+}
+
 func (c *Conductor) beginReturn(ctx context.Context, h *HostRecord) error {
 	if err := c.refreshMembers(ctx); err != nil {
 		return err
@@ -130,7 +144,7 @@ func (c *Conductor) tidyUp(ctx context.Context) []string {
 		}
 		if !h.hasEnded() {
 			h.Stage = api.StageSkipped
-		} else if len(h.Away) > 0 && (slices.Contains(c.Skipped, h.Name) || c.returnVMs(ctx, h) != nil || len(h.Away) > 0) {
+		} else if len(h.Away) > 0 && (slices.Contains(c.Skipped, h.Name) || c.retryReturn(ctx, h) != nil || len(h.Away) > 0) {
 			notes = append(notes, fmt.Sprintf("not all VMs of %s have returned: %s; %s tries again", h.Name, strings.Join(h.Away, "; "), command))
 		}
 		notes = slices.Concat(notes, describeLeftovers(h), describeStoppedLeftovers(h), c.describeStrays(ctx, h))

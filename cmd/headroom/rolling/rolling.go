@@ -117,6 +117,8 @@ type HostRecord struct {
 	// Changes are those of the built-in update that it has not undone yet, and Reboot is its decision.
 	Changes []apt.Change   `json:"changes,omitempty"`
 	Reboot  RebootDecision `json:"reboot,omitempty"`
+	// ExpectsNoReboot keeps Options.Reboots for --abort, which takes no other flag.
+	ExpectsNoReboot bool `json:"expects_no_reboot,omitempty"`
 	// RunsOldCeph is as in apt.Condition, after that update.
 	RunsOldCeph bool `json:"runs_old_ceph,omitempty"`
 	// SkipsReturns is true if only the guests return that are bound to it. Settled are the IDs of the others.
@@ -130,6 +132,8 @@ type HostRecord struct {
 
 	// hasSettled is true once no reboot of its update is expected any more.
 	hasSettled bool
+	// reopenedAt is when the run has ended what may have been the maintenance mode of its manager.
+	reopenedAt time.Time
 	// toStop are those that the latest dry run of its drain has left to Options.Stop.
 	toStop []StoppedGuest
 }

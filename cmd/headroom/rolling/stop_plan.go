@@ -63,7 +63,7 @@ func findMove(plan *api.DrainPlan, vm api.VM) int {
 // considerStop takes a guest out of a plan, or says there why the run would not stop it.
 func (c *Conductor) considerStop(h *HostRecord, plan *api.DrainPlan, vm api.VM) {
 	guest := VMRecord{ID: vm.ID, Name: vm.Name, IsContainer: vm.IsContainer}
-	isNamed := guest.matchesAny(c.Stop) || vm.VMID != "" && slices.Contains(c.Stop, vm.VMID)
+	isNamed := isNamedBy(vm, c.Stop...)
 	refusal := whyNoStop(vm)
 
 	remark := ""
@@ -169,4 +169,34 @@ func (c *Conductor) checkDevices(ctx context.Context, h *HostRecord, guest Stopp
 	}
 
 	return err
+}
+
+func isNamedBy(vm api.VM, patterns ...string) bool {
+	guest := VMRecord{ID: vm.ID, Name: vm.Name}
+
+	return guest.matchesAny(patterns) || vm.VMID != "" && slices.Contains(patterns, vm.VMID)
+}
+
+// reportUnmatchedStops only warns, since the same command may serve a month in which a guest is off.
+func (c *Conductor) reportUnmatchedStops(ctx context.Context) {
+	unmatched := slices.Clone(c.Stop)
+
+	for _, m := range c.listAwake() {
+		if len(unmatched) == 0 {
+			return
+		}
+
+		guests, err := c.clientOf(m.Name).Guests(ctx)
+		if err != nil { // the guest may run there
+			return
+		}
+
+		for _, vm := range guests {
+			unmatched = slices.DeleteFunc(unmatched, func(pattern string) bool { return isNamedBy(vm, pattern) })
+		}
+	}
+
+	for _, pattern := range unmatched {
+		c.report("", "--stop "+shell.Quote(pattern)+" matches no running guest")
+	}
 }
