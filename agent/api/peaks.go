@@ -19,6 +19,8 @@ type StoredPeak struct {
 	// Capacity is what the hosts in question have together. For memory, it is less what a scenario adds.
 	Capacity    float64 `json:"capacity"`
 	HistoryDays int     `json:"history_days"`
+	// MeanHours is set if the level is the mean of more than one hour, as in the statistics of Proxmox VE 8.
+	MeanHours int `json:"mean_hours,omitempty"`
 }
 
 func (p StoredPeak) formatAmount(amount float64) string {
@@ -33,6 +35,9 @@ func (p StoredPeak) describe() string {
 	load := "CPU demand"
 	if p.Resource == ResourceMemory {
 		load = "memory allocation"
+	}
+	if p.MeanHours > 0 {
+		load = fmt.Sprintf("%d-hour mean of the %s", p.MeanHours, load)
 	}
 	figures := p.formatAmount(p.Level-p.Added) + " on " + p.At.Local().Format(time.DateOnly)
 	if p.Added > 0 {

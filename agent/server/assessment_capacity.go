@@ -43,6 +43,7 @@ func (s *assessment) checkCapacity(ctx context.Context, scenario api.Scenario, o
 	}
 
 	s.qualifyRunway(c.Runway)
+	s.qualifyPeaks(c.Peaks)
 	s.withdrawAssumedLosses(&c)
 
 	doubts, err := s.recheckWithUnclearMemory(ctx, scenario, &c)
@@ -236,6 +237,17 @@ func (s *assessment) doubtEstimatedPeaks(c *api.Capacity) []api.AssessUnknown {
 		"is estimated from the peaks of their hosts. Agents measure it."
 
 	return []api.AssessUnknown{{Subject: api.SubjectSizes, Text: text, AffectsFailover: true}}
+}
+
+// qualifyPeaks keeps a long mean from being called the highest demand.
+func (s *assessment) qualifyPeaks(peaks []api.StoredPeak) {
+	const meanHours = 3
+
+	for i, peak := range peaks {
+		if peak.Resource == api.ResourceCPU && s.recorded.BusiestCores > 0 {
+			peaks[i].MeanHours = meanHours
+		}
+	}
 }
 
 // doubtHiddenPeaks qualifies a verdict that rests on long means, unless the hosts' highest minutes would fit too.

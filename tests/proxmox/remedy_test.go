@@ -73,6 +73,11 @@ func TestVersion8DoesNotCallAHiddenPeakOK(t *testing.T) {
 		if r.Capacity.Verdict.State != want {
 			t.Errorf("version %d: %+v", version, r.Capacity.Verdict)
 		}
+
+		records := strings.Join(r.Capacity.ExplainRecords(), " ")
+		if strings.Contains(records, "highest 3-hour mean of the CPU demand") != (version == 8) {
+			t.Errorf("version %d: %s", version, records)
+		}
 	}
 
 	calm := assessPair(t, func(c *Cluster, _, _ *guest) { c.version = 8 })
