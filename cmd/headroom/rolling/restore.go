@@ -13,6 +13,9 @@ import (
 	"headroom/internal/shell"
 )
 
+// managerDelay is how long a manager may take to begin or end its maintenance mode.
+const managerDelay = time.Minute
+
 // restore ends the run's own drain of a host, and brings its VMs back.
 func (c *Conductor) restore(ctx context.Context, h *HostRecord) error {
 	if err := c.endUpgrade(ctx, h); err != nil {
@@ -101,6 +104,9 @@ func (c *Conductor) returnVMs(ctx context.Context, h *HostRecord) error {
 			return errors.New("its VMs are being located")
 		}
 		err = fmt.Errorf("VMs away: %d; %s", len(h.Away), h.Away[0])
+		if time.Since(h.reopenedAt) < managerDelay { // the reason may advise the command that the run has just given
+			err = fmt.Errorf("VMs away: %d", len(h.Away))
+		}
 		if progress.HasAdvanced(ctx, len(h.Away), sources...) {
 			return progressError{err}
 		}
@@ -111,9 +117,7 @@ func (c *Conductor) returnVMs(ctx context.Context, h *HostRecord) error {
 // retryReturn first lets a manager work off its requests. HA may enter a maintenance mode that was ended a moment ago,
 // and the host then refuses its own guests.
 func (c *Conductor) retryReturn(ctx context.Context, h *HostRecord) error {
-	const requestTime = time.Minute
-
-	sleep(ctx, time.Until(h.reopenedAt.Add(requestTime)))
+	sleep(ctx, time.Until(h.reopenedAt.Add(managerDelay)))
 
 	return c.returnVMs(ctx, h)
 }

@@ -159,9 +159,12 @@ func (c *Conductor) shutDown(ctx context.Context, h *HostRecord, guest *StoppedG
 	}
 
 	if guest.IsUnderHA && guest.askedAt.IsZero() {
-		_, err := c.runForGuest(ctx, h, *guest, guest.Control.FormatIgnore()+" && "+guest.Control.FormatIsIgnored())
-		if err != nil {
-			return fmt.Errorf("HA does not ignore %s yet: %w", guest.Name, err)
+		if _, err := c.runForGuest(ctx, h, *guest, guest.Control.FormatIgnore()); err != nil {
+			return err
+		}
+
+		if _, err := c.runForGuest(ctx, h, *guest, guest.Control.FormatIsIgnored()); err != nil {
+			return errors.New("HA does not ignore " + guest.Name + " yet")
 		}
 	}
 
