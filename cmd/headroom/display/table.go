@@ -56,6 +56,7 @@ func (t Table) WithoutColumns(heads ...string) Table {
 				kept = append(kept, cell)
 			}
 		}
+
 		return kept
 	}
 
@@ -64,6 +65,7 @@ func (t Table) WithoutColumns(heads ...string) Table {
 	for i := range out.Rows {
 		out.Rows[i].Cells = keep(t.Rows[i].Cells)
 	}
+
 	return out
 }
 
@@ -96,6 +98,7 @@ func DescribeMissing(missing []api.SilentHost) (sentences Gaps) {
 	for _, m := range missing {
 		sentences = append(sentences, fmt.Sprintf("Data of %s is missing: %s.", m.Host, m.Problem))
 	}
+
 	return sentences
 }
 
