@@ -87,7 +87,7 @@ func (p *changePlayer) readPages(paths ...string) {
 		words[path] = page.readMain().readWords()
 
 		p.result.Pages++
-		if p.truth.holds(copyingFact) {
+		if p.truth.isCurrent(copyingFact) {
 			p.result.PagesInCopies++
 		}
 
@@ -119,7 +119,7 @@ func (p *changePlayer) checkClaims(path, words string) {
 		isImminent := f.predicate == migrating && p.isAnyLeaving()
 
 		if !p.truth.heldWithin(f, staleTime) && !isImminent {
-			addFault(&p.result.StaleClaims, time.Now(), fmt.Sprintf("%s says %q", path, phrase), shorten(words))
+			addFault(&p.result.StaleClaims, time.Now(), fmt.Sprintf("%s says %q", path, phrase), shortenText(words))
 		}
 	}
 }
@@ -151,14 +151,14 @@ func (p *changePlayer) expectClaim(f fact) {
 
 		if listClaims(words)[f] == "" && !isUnderWay {
 			fault := fmt.Sprintf("%s does not say that %s %s", path, f.subject, f.predicate)
-			addFault(&p.result.StaleClaims, time.Now(), fault, shorten(words))
+			addFault(&p.result.StaleClaims, time.Now(), fault, shortenText(words))
 		}
 	}
 }
 
 // checkLists finds a VM or a rule that a page has twice or not at all, as it easily does during a migration.
 func (p *changePlayer) checkLists(path string, page markup, words string) {
-	fail := func(faults *[]string, fault string) { addFault(faults, time.Now(), path+" "+fault, shorten(words)) }
+	fail := func(faults *[]string, fault string) { addFault(faults, time.Now(), path+" "+fault, shortenText(words)) }
 
 	counted := countedVMs.FindStringSubmatch(page.cut("<header>", "</header>").readWords())
 	if counted == nil || counted[1] != strconv.Itoa(len(p.vms)) {
@@ -199,7 +199,7 @@ func (p *changePlayer) compareRulePages(words map[string]string) {
 
 	for path, text := range words {
 		if listClaims(text)[breach] != "" {
-			addFault(&p.result.Contradictions, time.Now(), path+" calls a rule broken that holds", shorten(text))
+			addFault(&p.result.Contradictions, time.Now(), path+" calls a rule broken that holds", shortenText(text))
 		}
 	}
 }
@@ -356,7 +356,7 @@ func findDifference(whole, partial string) string {
 	return fmt.Sprintf("%.200q instead of %.200q", partial[same:], whole[same:])
 }
 
-func shorten(words string) string {
+func shortenText(words string) string {
 	const longest = 600
 
 	return words[:min(len(words), longest)]

@@ -87,7 +87,7 @@ func (p *changePlayer) playBrokenRule() {
 
 	p.apart = [2]string{vms[0].Name, vms[1].Name}
 	p.hasOnlyRule = true
-	p.act("/do/add-rule?"+rule.Encode(), nil)
+	p.submitAction("/do/add-rule?"+rule.Encode(), nil)
 	p.watchUntilCopy(listingTime, 6*frameStep)
 	p.followCopies()
 	p.dropRequests()
@@ -99,8 +99,8 @@ func (p *changePlayer) playBrokenRule() {
 	p.silenceProblem()
 
 	endings := []func(){
-		func() { p.answer("approve") },
-		func() { p.answer("reject") },
+		func() { p.answerRequest("approve") },
+		func() { p.answerRequest("reject") },
 		func() { p.applyPlan(false) },
 		func() { p.applyPlan(true) },
 		func() { p.setMode("auto") },
@@ -108,7 +108,7 @@ func (p *changePlayer) playBrokenRule() {
 		func() { p.migrateByHand(p.apart[1]) },
 		func() {
 			p.apart = [2]string{}
-			p.act("/do/remove-rule?"+rule.Encode(), nil)
+			p.submitAction("/do/remove-rule?"+rule.Encode(), nil)
 		},
 	}
 	endings[p.random.IntN(len(endings))]()
@@ -127,7 +127,7 @@ func (p *changePlayer) playRelief() {
 	p.dropRequests()
 
 	if p.mode != "auto" {
-		p.answer("approve")
+		p.answerRequest("approve")
 		p.watchUntilCopy(time.Minute, frameStep)
 	}
 
@@ -157,17 +157,17 @@ func (p *changePlayer) playOperations() {
 
 // holdFact runs an action that establishes a fact, and later the one that ends it.
 func (p *changePlayer) holdFact(f fact, begin, end string, fields url.Values) {
-	p.truth.set(f, true)
-	if !p.act(begin, fields) {
-		p.truth.set(f, false)
+	p.truth.recordFact(f, true)
+	if !p.submitAction(begin, fields) {
+		p.truth.recordFact(f, false)
 		return
 	}
 
 	p.expectClaim(f)
 	p.passSeconds(p.random.IntN(10))
 
-	p.truth.erase(f)
-	p.act(end, nil)
+	p.truth.eraseFact(f)
+	p.submitAction(end, nil)
 }
 
 func (p *changePlayer) cancelMigration(host *sites.Host) {
@@ -177,7 +177,7 @@ func (p *changePlayer) cancelMigration(host *sites.Host) {
 	}
 
 	p.passSeconds(2)
-	p.act("/do/cancel-migration?on="+host.Name+"&what="+vm, nil)
+	p.submitAction("/do/cancel-migration?on="+host.Name+"&what="+vm, nil)
 	p.followCopies()
 }
 
@@ -185,8 +185,8 @@ func (p *changePlayer) cancelMigration(host *sites.Host) {
 func (p *changePlayer) drainAndReturn(host *sites.Host) {
 	drain := fact{drained, host.Name}
 
-	p.truth.set(drain, true)
-	if !p.act("/do/drain?on="+host.Name, nil) {
+	p.truth.recordFact(drain, true)
+	if !p.submitAction("/do/drain?on="+host.Name, nil) {
 		return
 	}
 
@@ -194,8 +194,8 @@ func (p *changePlayer) drainAndReturn(host *sites.Host) {
 	p.watchUntilCopy(time.Minute, frameStep)
 	p.followCopies()
 
-	p.truth.erase(drain)
-	p.act([]string{"/do/return", "/do/undrain"}[p.random.IntN(2)]+"?on="+host.Name, nil)
+	p.truth.eraseFact(drain)
+	p.submitAction([]string{"/do/return", "/do/undrain"}[p.random.IntN(2)]+"?on="+host.Name, nil)
 	p.watchUntilCopy(2*staleTime, frameStep)
 	p.followCopies()
 }
@@ -211,22 +211,22 @@ func (p *changePlayer) silenceProblem() {
 	p.holdFact(silencedFact, begin, end, url.Values{"reason": {"known"}})
 }
 
-// answer approves or rejects what the front page proposes, if anything.
-func (p *changePlayer) answer(verb string) {
+// answerRequest approves or rejects what the front page proposes, if anything.
+func (p *changePlayer) answerRequest(verb string) {
 	address := p.findLink("/", "/do/"+verb)
 	if address == "" {
 		return
 	}
 
 	vm := p.readQuestion(address)
-	p.truth.set(fact{answered, vm}, verb == "reject" || p.mode == "approve")
-	p.act(address, nil)
+	p.truth.recordFact(fact{answered, vm}, verb == "reject" || p.mode == "approve")
+	p.submitAction(address, nil)
 }
 
 // applyPlan may stop after the first step has begun.
 func (p *changePlayer) applyPlan(stops bool) {
 	address := p.findLink("/plan", "/plan/apply")
-	if address == "" || !p.act(address, nil) || !stops {
+	if address == "" || !p.submitAction(address, nil) || !stops {
 		return
 	}
 
@@ -239,11 +239,11 @@ func (p *changePlayer) applyPlan(stops bool) {
 
 func (p *changePlayer) setMode(mode string) {
 	p.mode = mode
-	p.act("/do/mode?what="+mode, nil)
+	p.submitAction("/do/mode?what="+mode, nil)
 }
 
 func (p *changePlayer) migrateByHand(vm string) bool {
-	return p.act("/do/migrate?on="+p.site.Where(vm)+"&what="+vm, nil)
+	return p.submitAction("/do/migrate?on="+p.site.Where(vm)+"&what="+vm, nil)
 }
 
 // findLink returns the first address on a page that begins with a path, or "".
@@ -253,8 +253,8 @@ func (p *changePlayer) findLink(page, path string) string {
 	return html.UnescapeString(pattern.FindString(string(p.tab.open(page))))
 }
 
-// act confirms a question, and then reads all pages. It reports whether the action was accepted.
-func (p *changePlayer) act(address string, fields url.Values) bool {
+// submitAction confirms a question, and then reads all pages. It reports whether the action was accepted.
+func (p *changePlayer) submitAction(address string, fields url.Values) bool {
 	p.observeFacts()
 
 	question := p.tab.Get(address)
@@ -288,7 +288,7 @@ func (p *changePlayer) passSeconds(count int) {
 
 // watchUntilCopy reads the changing pages at an interval, and returns as soon as a VM migrates.
 func (p *changePlayer) watchUntilCopy(longest, interval time.Duration) {
-	for waited := time.Second; waited <= longest && !p.truth.holds(copyingFact); waited += time.Second {
+	for waited := time.Second; waited <= longest && !p.truth.isCurrent(copyingFact); waited += time.Second {
 		p.passSeconds(1)
 
 		if waited%interval == 0 {
@@ -300,7 +300,7 @@ func (p *changePlayer) watchUntilCopy(longest, interval time.Duration) {
 // followCopies reads the front page at each second of the running migrations, and until their claims are stale.
 // The other pages take turns, and the last second has all.
 func (p *changePlayer) followCopies() {
-	if !p.truth.holds(copyingFact) {
+	if !p.truth.isCurrent(copyingFact) {
 		return
 	}
 

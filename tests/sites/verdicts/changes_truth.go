@@ -37,21 +37,21 @@ var (
 // factLog has when each fact last held. One that still does has a time in the future.
 type factLog map[fact]time.Time
 
-func (l factLog) set(f fact, holds bool) {
+func (l factLog) recordFact(f fact, holds bool) {
 	const forever = 1000 * time.Hour
 
 	switch {
 	case holds:
 		l[f] = time.Now().Add(forever)
-	case l.holds(f):
+	case l.isCurrent(f):
 		l[f] = time.Now()
 	}
 }
 
-// erase is for the effect of an action, which the very next page must show.
-func (l factLog) erase(f fact) { delete(l, f) }
+// eraseFact is for the effect of an action, which the very next page must show.
+func (l factLog) eraseFact(f fact) { delete(l, f) }
 
-func (l factLog) holds(f fact) bool { return l[f].After(time.Now()) }
+func (l factLog) isCurrent(f fact) bool { return l[f].After(time.Now()) }
 
 func (l factLog) heldWithin(f fact, d time.Duration) bool { return time.Since(l[f]) < d }
 
@@ -64,18 +64,18 @@ func (p *changePlayer) observeFacts() {
 		host := p.site.Where(vm.Name)
 		isMigrating := host != allocation[vm.Name]
 		isCopying = isCopying || isMigrating
-		p.truth.set(fact{migrating, vm.Name}, isMigrating)
+		p.truth.recordFact(fact{migrating, vm.Name}, isMigrating)
 
 		for _, h := range p.site.Hosts {
-			p.truth.set(fact{placed, vm.Name + " on " + h.Name}, h.Name == host)
+			p.truth.recordFact(fact{placed, vm.Name + " on " + h.Name}, h.Name == host)
 		}
 
 		if isMigrating {
-			p.truth.set(fact{answered, vm.Name}, true)
+			p.truth.recordFact(fact{answered, vm.Name}, true)
 		}
 	}
 
-	p.truth.set(copyingFact, isCopying)
+	p.truth.recordFact(copyingFact, isCopying)
 	p.observeRule()
 }
 
@@ -83,9 +83,9 @@ func (p *changePlayer) observeRule() {
 	isBroken := p.apart[0] != "" && p.site.Where(p.apart[0]) == p.site.Where(p.apart[1])
 
 	for _, vm := range p.vms {
-		p.truth.set(fact{breached, vm.Name}, isBroken && vm.Name == p.apart[0])
+		p.truth.recordFact(fact{breached, vm.Name}, isBroken && vm.Name == p.apart[0])
 
-		isOpen := p.mode != "auto" && !p.truth.holds(fact{answered, vm.Name})
-		p.truth.set(fact{proposed, vm.Name}, isOpen && (isBroken || !p.hasOnlyRule))
+		isOpen := p.mode != "auto" && !p.truth.isCurrent(fact{answered, vm.Name})
+		p.truth.recordFact(fact{proposed, vm.Name}, isOpen && (isBroken || !p.hasOnlyRule))
 	}
 }
