@@ -48,17 +48,21 @@ for VMs they have. With --json the output also includes the VMs and the forecast
 	}
 }
 
-type overviewColumn = display.Column[api.Overview]
-
 var clusterColumns = slices.Concat(
 	display.Columns[display.Host]{display.HostNameColumn},
 	display.OfOverview(
 		display.GuestsColumn,
-		overviewColumn{Head: "DEMAND", Cell: func(o api.Overview) string { return display.DemandCell(&o) }},
+		display.Column[api.Overview]{
+			Head: "DEMAND",
+			Cell: func(o api.Overview) string { return display.DemandCell(&o) },
+		},
 		display.PeakColumn,
-		overviewColumn{Head: "CORES", Cell: func(o api.Overview) string { return display.CoresCell(&o) }},
+		display.Column[api.Overview]{
+			Head: "CORES",
+			Cell: func(o api.Overview) string { return display.CoresCell(&o) },
+		},
 		display.VCPUsPerCoreColumn,
-		overviewColumn{
+		display.Column[api.Overview]{
 			Head: "MEMORY-USED",
 			Cell: func(o api.Overview) string { return display.UsedMemory(o.Hardware) },
 		},
@@ -66,8 +70,8 @@ var clusterColumns = slices.Concat(
 	),
 	display.Columns[display.Host]{{Head: "CONTENTION", Cell: describeHostContention}},
 	display.OfOverview(
-		overviewColumn{Head: "FREE-SLOTS", Cell: describeFreeSlots},
-		overviewColumn{Head: "MODE", Cell: func(o api.Overview) string { return o.Mode }},
+		display.Column[api.Overview]{Head: "FREE-SLOTS", Cell: describeFreeSlots},
+		display.Column[api.Overview]{Head: "MODE", Cell: func(o api.Overview) string { return o.Mode }},
 	),
 	display.Columns[display.Host]{{Head: "NOTE", Cell: describeHostNotes}},
 )

@@ -143,9 +143,10 @@ func valueOf(v *float64) float64 {
 
 func (s *screen) migrationLines(most int) []line {
 	var out []line
+	columns := listMigrationColumns(s.now)
 	for _, m := range display.ListMigrations(s.cluster, s.now, most) {
 		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == display.Bad,
-			cells: listCells(listMigrationColumns(s.now), m)}
+			cells: listCells(columns, m)}
 		if m.Migration != nil {
 			l.decision = m.Migration.DecisionID
 		}
@@ -156,10 +157,11 @@ func (s *screen) migrationLines(most int) []line {
 
 func (s *screen) decisionLines() []line {
 	var out []line
+	columns := listDecisionColumns(s.now)
 	for i := range s.decisions {
 		d := &s.decisions[i]
 		out = append(out, line{key: d.ID, host: s.hostOfDecisions(), vm: d.VMName, decision: d.ID, bad: d.Action == "stuck",
-			cells: listCells(listDecisionColumns(s.now), d)})
+			cells: listCells(columns, d)})
 	}
 	return out
 }
